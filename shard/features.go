@@ -37,7 +37,7 @@ func (sh *Shard) newFeatures() features {
 		auth: auth.Shard{
 			ID: sh.id, Other: func(id proto.ShardID) *auth.Shard { return &n.shards[id].auth },
 			Loop: host, Replies: &sh.replies, Login: n.opts.Login, Guard: n.guard, TLS: n.opts.TLS, Audit: n.opts.Audit,
-			Checks: n.proving, Logger: sh.logger,
+			Flush: n.opts.Redis.Flush, Checks: n.proving, Logger: sh.logger,
 		},
 		changes: changefeed.Feed{
 			Loop: host, Log: sh.log, Replies: &sh.replies,

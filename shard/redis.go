@@ -189,6 +189,7 @@ func serveRedisWait(p *partition, d session.Dest, req *proto.Request) {
 		code = proto.ErrInvalidParameters
 	case r.Queue != "" && sh.node.guard.Rights(d.Who, p.permits.Table)&proto.RightWrite == 0:
 		code = proto.ErrACLDeny // a reader must not delay the consumers
+		sh.auth.AuditDenial(&d, req.Code.String(), p.app.AppName)
 	case !waitsOf(p).Queues.Wait(&r, c, sh.loop.Now()):
 		code = proto.ErrBusy
 	}

@@ -31,6 +31,7 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 	p.account.Request()
 	p.account.Count(writeTime + fairshare.TransferTime(len(req.Args)))
 	switch {
+	case req.Code == proto.CodeRedisWrite && !p.shard.auth.AdmitsCommands(&c, req.Args, p.app.AppName):
 	case p.committed.Overfull():
 		p.shard.replies.Fail(&c, proto.ErrBusy)
 	case req.Code == proto.CodeDuplicate:

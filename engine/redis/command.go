@@ -98,8 +98,8 @@ func (w *Work) transaction(commands []byte) {
 }
 
 // run evaluates one command and appends its reply to Out, unless the evaluation stops. Commands may
-// call it for other commands. It repeats the checks of the Redis port, because native clients can
-// send these requests too.
+// call it for public commands: an internal one would escape Inspector.Guarded. It repeats the checks
+// of the Redis port, because native clients can send these requests too.
 func (w *Work) run(words [][]byte) {
 	if !w.Spend(commandCost(words)) {
 		return
@@ -109,7 +109,7 @@ func (w *Work) run(words [][]byte) {
 		return
 	}
 	cmd := Find(words[0])
-	if cmd != nil && cmd.run == nil {
+	if cmd != nil && (cmd.run == nil || cmd.Group == "" && w.Depth() > 0) {
 		cmd = nil
 	}
 	if problem := Authorize(cmd, words, Context{ReadOnly: w.ReadOnly, Layout: !w.followsProxy()}); problem != "" {

@@ -45,7 +45,7 @@ var dataCommands = []Command{
 	{Name: "keys", Arity: 2, Cost: LinearRead, Route: ToTable, Flags: Barrier | FreshRoutes, Tips: tipEveryShard, Group: "keys", run: matchKeys},
 	{Name: "randomkey", Arity: 1, Cost: Constant, Except: drawsByScan, Route: ToTable, Flags: Barrier, Group: "keys", run: randomKey},
 	{Name: "dbsize", Arity: 1, Cost: Constant, Except: countsKeys, Route: ToTable, Flags: Barrier | FreshRoutes, Tips: tipEveryShard + tipSum, Group: "keys", run: countKeys},
-	// Only the Redis port knows redis.flush and keeps the audit log, so a script cannot flush.
+	// A primary cannot see from a request that its script will flush, so a script cannot.
 	{Name: "flushdb", Arity: -1, Cost: Linear, Write: true, Route: ToTable, Flags: Barrier | NoScripts, Tips: tipEveryShard + tipAllOK, Group: "keys", substitute: asFlushKeys, Note: "if `redis.flush` allows it"},
 	{Name: "flushall", Arity: -1, Write: true, Route: ToTable, Flags: Barrier, NoMulti: oneTable, Tips: tipEveryShard + tipAllOK, Group: "keys", Note: "all numbered databases, if `redis.flush` allows it"},
 
@@ -167,11 +167,11 @@ var dataCommands = []Command{
 	{Name: "georadiusbymember", Arity: -5, Cost: PerElement, Write: true, Keys: one, Flags: HiddenKeys, proxy: &Command{Name: "GEORADIUSBYMEMBER", Arity: -4}, Group: "places", run: geosearch, Note: "as georadius"},
 	{Name: "georadiusbymember_ro", Arity: -5, Cost: PerElement, Keys: one, Group: "places", run: geosearch},
 
-	// Internal commands between servers:
+	// Internal commands. The port sends them in the name of its client.
 	{Name: FirstOf, Arity: -3, Write: true, Keys: Keys{First: 2, Last: -1, Step: 1}, run: firstOf},
 	{Name: IfStill, Arity: -5, Write: true, Keys: one, run: ifStill},
 	{Name: Watched, Arity: 2, Keys: one, run: watched},
 	{Name: keystore.KeyScan, Arity: 5, run: keyscan},
-	{Name: flushKeys, Arity: 1, Write: true, writeOnly: true, Route: ToTable, run: deleteAllKeys},
-	{Name: Wipe, Arity: -1, Write: true, writeOnly: true, run: wipe},
+	{Name: flushKeys, Arity: 1, Write: true, writeOnly: true, Route: ToTable, Flags: Flushes, run: deleteAllKeys},
+	{Name: Wipe, Arity: -1, Write: true, writeOnly: true, Flags: Flushes, run: wipe},
 }

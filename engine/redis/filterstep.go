@@ -10,7 +10,9 @@ import (
 //	filterstep FROM TO [RAWKEY ...]
 const FilterStep = "filterstep"
 
-func init() { register([]Command{{Name: FilterStep, Arity: -3, Write: true, run: filterStep}}) }
+func init() {
+	register([]Command{{Name: FilterStep, Arity: -3, Write: true, Flags: Background, run: filterStep}})
+}
 
 // FilterStepArgs returns the argument of a REDIS_WRITE that runs FilterStep.
 func FilterStepArgs(from, to []byte, keys [][]byte) []byte {

@@ -55,27 +55,79 @@ func isWord(word []byte, lower string) bool {
 	return bytes.EqualFold(word, []byte(lower))
 }
 
+// Sender describes the origin of a request, and the primary that has received it.
+type Sender struct {
+	// Server is set for a server of the cluster, and for any client that needs no login.
+	Server bool
+	// MayFlush is redis.flush of the primary.
+	MayFlush bool
+}
+
+// Refusal returns the error for a request with this command, or ErrOK. A flush needs no more than
+// the write permission, because the port sends it in the name of its client.
+func (c *Command) Refusal(from Sender) proto.ErrCode {
+	switch {
+	case c.Has(Background), c.Has(ServersOnly) && !from.Server:
+		return proto.ErrACLDeny
+	case c.Has(Flushes) && !from.MayFlush:
+		return proto.ErrOperationDisabled
+	}
+	return proto.ErrOK
+}
+
 // Inspector finds the permissions that requests need. It belongs to one goroutine.
 type Inspector struct{ parser resp.Parser }
 
 // NeedsRead reports whether any command of a REDIS_WRITE needs the read permission. A request that
 // cannot be parsed does.
-func (in *Inspector) NeedsRead(args []byte) bool {
+func (in *Inspector) NeedsRead(args []byte) (needs bool) {
 	var req proto.RedisRequest
 	if req.DecodeArgs(args) != nil {
 		return true
 	}
-	in.parser.MaxBytes = len(req.Commands)
-	for rest := req.Commands; len(rest) > 0; {
-		n, _, err := in.parser.Next(rest)
-		if err != nil || n == 0 || len(in.parser.Words) == 0 {
-			in.parser = resp.Parser{} // it may be in the middle of a command
-			return true
-		}
-		if cmd := Find(in.parser.Words[0]); cmd == nil || cmd.NeedsRead(in.parser.Words) {
-			return true
-		}
-		rest = rest[n:]
+	parsed := in.each(req.Commands, func(cmd *Command, words [][]byte) {
+		needs = needs || cmd == nil || cmd.NeedsRead(words)
+	})
+	return needs || !parsed
+}
+
+// Guarded returns the distinct commands of a REDIS_WRITE for which a primary must ask Refusal. Every
+// write passes here, so it allocates nothing if there are none.
+func (in *Inspector) Guarded(args []byte) (found []*Command) {
+	var req proto.RedisRequest
+	if req.DecodeArgs(args) != nil {
+		return nil // it will not be evaluated
 	}
-	return false
+	first := firstCommand(req.Commands) // nil for an inline command
+	if first != nil && !first.Has(guards) && !req.Together {
+		return nil
+	}
+	in.each(req.Commands, func(cmd *Command, _ [][]byte) {
+		if cmd.Has(guards) && !slices.Contains(found, cmd) {
+			found = append(found, cmd)
+		}
+	})
+	return found
+}
+
+// each visits commands as an evaluation parses them, with nil for an unknown or empty one. It
+// reports whether all could be parsed.
+func (in *Inspector) each(commands []byte, visit func(cmd *Command, words [][]byte)) bool {
+	p := &in.parser
+	defer p.Release()
+	p.Reset()
+	p.MaxBytes = len(commands)
+	for len(commands) > 0 {
+		n, _, err := p.Next(commands)
+		if err != nil || n == 0 {
+			return false
+		}
+		var cmd *Command
+		if len(p.Words) > 0 {
+			cmd = Find(p.Words[0])
+		}
+		visit(cmd, p.Words)
+		commands = commands[n:]
+	}
+	return true
 }

@@ -23,8 +23,6 @@ const (
 func ifStill(c *call) {
 	value, exist := c.StoredString(c.words[1])
 	switch {
-	case Find(c.words[4]) == c.cmd:
-		c.fail(syntaxError)
 	case exist != (string(c.words[2]) == "1") || exist && !bytes.Equal(value, c.words[3]):
 		c.Out.B = append(c.Out.B, NotStill...)
 	default:

@@ -17,7 +17,7 @@ import (
 // Only a primary sends it, to itself.
 const Reap = "reap"
 
-func init() { register([]Command{{Name: Reap, Arity: -2, Write: true, run: reap}}) }
+func init() { register([]Command{{Name: Reap, Arity: -2, Write: true, Flags: Background, run: reap}}) }
 
 // ReapArgs returns the argument of a REDIS_WRITE that runs Reap.
 func ReapArgs(from int64, locked ...uint64) []byte {

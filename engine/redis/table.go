@@ -100,6 +100,19 @@ const (
 	FreshRoutes
 	// ShowsMode means that its reply depends on the table's layout, although it needs no table.
 	ShowsMode
+
+	// The following flags guard internal writes. The port never takes those from a client, but the
+	// native protocol reaches a primary directly. The primary enforces the flags, and audits every
+	// request with such a command; see Refusal.
+
+	// Background means that only a primary starts the command, so no request may contain it.
+	Background
+	// ServersOnly refuses it to all but the servers of the cluster.
+	ServersOnly
+	// Flushes marks a command that empties a partition, which redis.flush must allow.
+	Flushes
+
+	guards = Background | ServersOnly | Flushes
 )
 
 // Route says where a command is executed.

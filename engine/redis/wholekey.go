@@ -16,7 +16,7 @@ func init() {
 	register([]Command{
 		{Name: keystore.KeyWrite, Arity: 3, Write: true, writeOnly: true, Keys: one, run: keywrite},
 		{Name: keystore.KeyCheck, Arity: 3, run: keycheck},
-		{Name: keystore.KeyRepair, Arity: 2, Write: true, writeOnly: true, Keys: one, run: keyrepair},
+		{Name: keystore.KeyRepair, Arity: 2, Write: true, writeOnly: true, Keys: one, Flags: ServersOnly, run: keyrepair},
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/network/routes"
 )
@@ -97,6 +98,8 @@ func wiper() walker {
 				return nil, nil
 			case text[0] == ':', bytes.HasPrefix(text, []byte("-ERR wrong number of arguments")):
 				return cursorless, nil
+			case bytes.Equal(text, errorText(proto.ErrOperationDisabled)): // the primary's setting differs
+				return nil, []byte("-" + flushDisabled + "\r\n")
 			}
 			return nil, text
 		},

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/engine/redis"
 	"pegasus/netcore/access"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/lane"
@@ -41,11 +42,13 @@ type Shard struct {
 	Guard   *access.Guard // nil if authentication is off
 	TLS     *tlsconn.Server
 	Audit   *audit.Log
+	Flush   bool       // redis.flush
 	Checks  *lane.Lane // from NewLane; shared by all loops
 	Logger  *zap.Logger
 
 	anonymous uint64
-	refused   map[refusal]int64 // loop time at which each denial was last audited
+	audited   map[repeatable]int64 // loop time at which each record was last written
+	redis     redis.Inspector
 }
 
 // Anonymous returns the number of open connections that are in use without a login.

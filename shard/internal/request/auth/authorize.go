@@ -81,41 +81,65 @@ func (a *Shard) May(c *session.Call, need proto.Need, action, target string) boo
 	return false
 }
 
-// refusal identifies a denial, so that retries are audited only once.
-type refusal struct {
-	who            *access.Principal
-	ref            loop.Ref // the connection of an unauthenticated client
-	shard          proto.ShardID
-	action, target string
+// AdmitsCommands applies the guards of the command table to a REDIS_WRITE at its primary, and sends
+// the refusal. It applies without logins too.
+func (a *Shard) AdmitsCommands(c *session.Call, args []byte, table string) bool {
+	guarded := a.redis.Guarded(args)
+	if guarded == nil {
+		return true
+	}
+	from := redis.Sender{Server: a.Guard.May(c.Who, proto.NeedMember, access.Table{}), MayFlush: a.Flush}
+	for _, cmd := range guarded {
+		code := cmd.Refusal(from)
+		if code != proto.ErrOK {
+			a.Replies.Fail(c, code)
+			a.AuditDenial(&c.Dest, cmd.Name, table)
+			return false
+		}
+	}
+	for _, cmd := range guarded {
+		a.auditOnce(&c.Dest, cmd.Name, table, audit.Started)
+	}
+	return true
+}
+
+// repeatable identifies an audit record that retries, or the steps of one operation, would repeat.
+type repeatable struct {
+	who                     *access.Principal
+	ref                     loop.Ref // the connection of an unauthenticated client
+	shard                   proto.ShardID
+	action, target, outcome string
 }
 
 const (
-	// denialAuditInterval is the minimum interval between audit records of the same denial.
-	denialAuditInterval = time.Minute
-	maxRefused          = 1 << 10
+	// repeatInterval is the minimum interval between equal audit records.
+	repeatInterval = time.Minute
+	maxRepeatable  = 1 << 10
 )
 
-// AuditDenial audits a denied request. The record is written on the loop that owns the session,
-// which knows the client's address.
+// AuditDenial audits a denied request.
 func (a *Shard) AuditDenial(d *session.Dest, action, target string) {
+	a.auditOnce(d, action, target, audit.Refused)
+}
+
+// auditOnce writes a record unless this loop has just written the same.
+func (a *Shard) auditOnce(d *session.Dest, action, target, outcome string) {
 	if a.Audit == nil {
 		return
 	}
-	r, now := refusal{who: d.Who, action: action, target: target}, a.Loop.Now()
+	r, now := repeatable{who: d.Who, action: action, target: target, outcome: outcome}, a.Loop.Now()
 	if d.Who == nil {
 		r.ref, r.shard = d.Ref, d.Shard
 	}
-	if at, ok := a.refused[r]; ok && now-at < int64(denialAuditInterval) {
+	at, ok := a.audited[r]
+	if ok && now-at < int64(repeatInterval) {
 		return
 	}
-	if len(a.refused) >= maxRefused || a.refused == nil {
-		a.refused = map[refusal]int64{}
+	if len(a.audited) >= maxRepeatable || a.audited == nil {
+		a.audited = map[repeatable]int64{}
 	}
-	a.refused[r] = now
-	home, ref, who := a.Other(d.Shard), d.Ref, d.Who
-	home.Loop.Post(func() {
-		home.sessionAuditor(ref, who)(audit.Record{Action: action, Target: target, Outcome: audit.Refused})
-	})
+	a.audited[r] = now
+	a.AuditorOf(d)(audit.Record{Action: action, Target: target, Outcome: outcome})
 }
 
 // Auditor returns the function that writes audit records for a client at an address.

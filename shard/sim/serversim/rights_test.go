@@ -1,0 +1,199 @@
+package serversim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/access/audit"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+	"pegasus/netcore/testenv"
+	"pegasus/shard"
+	"pegasus/shard/sim/simcluster"
+)
+
+// site is a cluster whose database 0 is the table shop, and whose replica servers share an audit log.
+type site struct {
+	*simcluster.Cluster
+	t         *testing.T
+	auditPath string
+	shop      *clientlib.Table
+}
+
+// atSite runs a test. flush has redis.flush of the three replica servers.
+func atSite(t *testing.T, logins bool, layout string, flush [3]bool, test func(*testing.T, *site)) {
+	testenv.Must(t, simcluster.Virtual(t, func(t *testing.T) {
+		s := &site{t: t, auditPath: filepath.Join(t.TempDir(), "audit.log")}
+		log, err := audit.Open(audit.Options{Path: s.auditPath})
+		testenv.Must(t, err)
+		t.Cleanup(func() { testenv.Must(t, log.Close()) })
+		started := 0
+		s.Cluster = simcluster.Start(t, simcluster.Options{Logins: logins, Replica: func(o *shard.Options) {
+			o.Redis.Tables, o.Redis.Flush, o.Audit = []string{"shop"}, flush[started%len(flush)], log
+			started++
+		}})
+		spec := clientlib.TableSpec{Name: "shop", Partitions: 4, Envs: map[string]string{}}
+		if layout != "" {
+			spec.Envs[proto.EnvRedisLayout] = layout
+		}
+		_, err = s.Client.CreateTable(t.Context(), spec)
+		testenv.Must(t, errors.Join(err, s.Client.WaitHealthy(t.Context(), "shop", 3)))
+		s.shop = s.open(s.Client, "shop")
+		test(t, s)
+	}))
+}
+
+// user adds a user with one grant, and returns a client with that login.
+func (s *site) user(name, on string, rights ...string) *clientlib.Client {
+	testenv.Must(s.t, s.Admin.SetPassword(s.t.Context(), name, password))
+	testenv.Must(s.t, s.Admin.Grant(s.t.Context(), admin.Grant{To: name, On: on, Rights: rights}))
+	for _, server := range s.Replicas {
+		testenv.Must(s.t, simcluster.Await(time.Minute, func(context.Context) error {
+			_, err := s.tryRedis(server, name)
+			return err
+		}))
+	}
+	var o clientlib.Options
+	if s.Logins {
+		o.User, o.Password = name, password
+	}
+	client, err := s.NewClient(o)
+	testenv.Must(s.t, err)
+	s.t.Cleanup(func() { testenv.Must(s.t, client.Close()) })
+	return client
+}
+
+func (s *site) open(client *clientlib.Client, name string) *clientlib.Table {
+	table, err := client.OpenTable(s.t.Context(), name)
+	testenv.Must(s.t, err)
+	return table
+}
+
+// tryRedis returns a function that sends a command and returns its reply. user may be empty.
+func (s *site) tryRedis(server *simcluster.Server, user string) (func(line string) string, error) {
+	conn, err := s.DialRedis(server.RedisAddress())
+	if err != nil {
+		return nil, err
+	}
+	s.t.Cleanup(func() { _ = conn.Close() }) // the server may have closed it
+	do := func(line string) string {
+		s.t.Helper()
+		words, _ := resp.Split(nil, []byte(line))
+		_, err := conn.Write(resp.AppendCommand(nil, words...))
+		testenv.Must(s.t, err)
+		reply, err := conn.Receive()
+		testenv.Must(s.t, err)
+		return flatten(reply)
+	}
+	if s.Logins && user != "" && do("auth "+user+" '"+password+"'") != "OK" {
+		return nil, errors.New("the login is refused")
+	}
+	return do, nil
+}
+
+func (s *site) redis(server int, user string) func(line string) string {
+	do, err := s.tryRedis(s.Replicas[server], user)
+	testenv.Must(s.t, err)
+	return do
+}
+
+// wantAudited waits for a record that ends with "user action target outcome".
+func (s *site) wantAudited(want string) {
+	s.t.Helper()
+	testenv.Must(s.t, simcluster.Await(time.Second, func(context.Context) error {
+		text, err := os.ReadFile(s.auditPath)
+		for line := range strings.Lines(string(text)) {
+			var r struct{ Who, Action, Target, Outcome string }
+			err = errors.Join(err, json.Unmarshal([]byte(line), &r))
+			if strings.HasSuffix(strings.Join([]string{r.Who, r.Action, r.Target, r.Outcome}, " "), want) {
+				return err
+			}
+		}
+		return errors.Join(err, errors.New("the audit log lacks "+want+":\n"+string(text)))
+	}))
+}
+
+// sendNatively sends commands as one REDIS_WRITE to the partition of the key k.
+func sendNatively(ctx context.Context, table *clientlib.Table, req proto.RedisRequest, lines ...string) error {
+	req.HashKey = keystore.LayoutNamed(table.RedisLayout()).HashKey([]byte("k"))
+	for _, line := range lines {
+		words, _ := resp.Split(nil, []byte(line))
+		req.Commands = resp.AppendCommand(req.Commands, words...)
+	}
+	_, err := table.Exec(ctx, proto.CodeRedisWrite, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
+	return err
+}
+
+func TestPrimaryRefusesAndAuditsGuardedCommands(t *testing.T) {
+	for _, logins := range []bool{true, false} {
+		atSite(t, logins, proto.LayoutSpread, [3]bool{}, func(t *testing.T, s *site) {
+			table, port := s.open(s.user("ann", "shop", "all"), "shop"), s.redis(0, "ann")
+			port("set k v")
+			for _, c := range redis.Commands() {
+				want := proto.ErrACLDeny
+				switch {
+				case c.Has(redis.Flushes):
+					want = proto.ErrOperationDisabled
+				case c.Has(redis.Background), c.Has(redis.ServersOnly) && logins:
+				default:
+					continue
+				}
+				line := c.Name + strings.Repeat(" k", max(c.Arity, -c.Arity)-1)
+				for form, err := range map[string]error{
+					"alone":            sendNatively(t.Context(), table, proto.RedisRequest{}, line),
+					"in a transaction": sendNatively(t.Context(), table, proto.RedisRequest{Together: true}, "del k", line),
+					"across hash tags": sendNatively(t.Context(), table, proto.RedisRequest{Together: true, CrossTag: true}, "del k l", line),
+				} {
+					if !errors.Is(err, want) {
+						t.Errorf("logins %v: %s %s: %v, want %v", logins, line, form, err, want)
+					}
+				}
+				s.wantAudited(c.Name + " shop refused")
+			}
+			if port("get k") != "v" {
+				t.Error("a refused request had an effect")
+			}
+			testenv.Must(t, sendNatively(t.Context(), s.shop, proto.RedisRequest{}, keystore.KeyRepair+" k"))
+			s.wantAudited(keystore.KeyRepair + " shop started")
+		})
+	}
+}
+
+func TestAllowedFlushIsAuditedAtThePrimary(t *testing.T) {
+	atSite(t, true, proto.LayoutSingle, [3]bool{true, true, true}, func(t *testing.T, s *site) {
+		table := s.open(s.user("ann", "shop", "write"), "shop")
+		testenv.Must(t, sendNatively(t.Context(), table, proto.RedisRequest{}, redis.Wipe+` ""`))
+		s.wantAudited("ann wipe shop started")
+		for server := range s.Replicas { // two of them relay
+			port := s.redis(server, "ann")
+			got := []string{port("set k v"), port("flushdb"), port("setnx k v"), port("multi"), port("flushdb"), port("exec"), port("del k")}
+			if !slices.Equal(got, []string{"OK", "OK", "1", "OK", "QUEUED", "OK", "0"}) {
+				t.Errorf("server %d: %q", server, got)
+			}
+		}
+		s.wantAudited("ann flushkeys shop started")
+	})
+}
+
+func TestPrimaryAppliesItsFlushRuleToRelayedRequests(t *testing.T) {
+	atSite(t, true, "", [3]bool{true, false, false}, func(t *testing.T, s *site) {
+		s.user("ann", "shop", "write")
+		port := s.redis(0, "ann")
+		reply := port("flushdb")
+		if !strings.Contains(reply, "see redis.flush") || port("set k v") != "OK" {
+			t.Errorf("FLUSHDB: %s", reply)
+		}
+		s.wantAudited("ann wipe shop refused")
+	})
+}
