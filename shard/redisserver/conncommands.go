@@ -85,20 +85,23 @@ func hello(c *Conn, cmd *command) verdict {
 			user, password, login = string(words[i+1]), string(words[i+2]), true
 			i += 2
 		case option == "SETNAME" && i+1 < len(words):
+			problem := checkLabel(clientName, words[i+1])
+			if problem != "" {
+				return verdict(problem)
+			}
 			name = string(words[i+1])
 			i++
 		default:
 			return verdict("ERR Syntax error in HELLO option '" + string(words[i]) + "'")
 		}
 	}
+	if !login && c.host.NeedsLogin() {
+		return "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option " +
+			"can be used to authenticate the client and select the RESP protocol version at the same time"
+	}
 	greet := func() []byte {
 		c.v3, c.name, c.application = v3, name, true
 		w := resp.Writer{V3: v3}
-		if !login && c.host.NeedsLogin() {
-			w.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option " +
-				"can be used to authenticate the client and select the RESP protocol version at the same time")
-			return w.B
-		}
 		fields := 7
 		if c.sentinelPort { // it has no role
 			fields--
@@ -182,7 +185,8 @@ func copyStaysInDatabase(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// maxName bounds the names of tables and clients.
+// maxName bounds each text that an idle connection keeps: the names of its table, its client and its
+// library, and the library's version.
 const maxName = 1 << 10
 
 func client(c *Conn, words [][]byte, w *resp.Writer) {
@@ -195,8 +199,9 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 	case sub == "GETNAME":
 		w.Text(c.name)
 	case sub == "SETNAME" && len(words) == 3:
-		if !printable(words[2]) {
-			w.Error("ERR Client names cannot contain spaces, newlines or special characters.")
+		problem := checkLabel(clientName, words[2])
+		if problem != "" {
+			w.Error(problem)
 			return
 		}
 		c.name = string(words[2])
@@ -219,19 +224,28 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-// printable reports whether a word is allowed in the output of CLIENT INFO.
-func printable(word []byte) bool {
-	return len(word) <= maxName && !strings.ContainsFunc(string(word), func(r rune) bool { return r <= ' ' || r > '~' })
+// clientName is what the errors of Redis call the name of a connection.
+const clientName = "Client names"
+
+// checkLabel returns the error for a text that a connection must not show in CLIENT LIST, or "".
+func checkLabel(what string, text []byte) (problem string) {
+	switch {
+	case len(text) > maxName:
+		return "ERR " + what + " cannot be longer than " + strconv.Itoa(maxName) + " bytes."
+	case bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }):
+		return "ERR " + what + " cannot contain spaces, newlines or special characters."
+	}
+	return ""
 }
 
 func (c *Conn) setInfo(what string, value []byte, w *resp.Writer) {
 	c.application = true
 	field := map[string]*string{"lib-name": &c.lib.name, "lib-ver": &c.lib.version}[what]
-	switch {
+	switch problem := checkLabel(what, value); {
 	case field == nil:
 		w.Error("ERR Unrecognized option '" + what + "'")
-	case !printable(value):
-		w.Error("ERR " + what + " cannot contain spaces, newlines or special characters.")
+	case problem != "":
+		w.Error(problem)
 	default:
 		*field = string(value)
 		w.Status("OK")

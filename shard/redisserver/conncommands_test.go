@@ -5,6 +5,35 @@ import (
 	"testing"
 )
 
+func TestTextsOfAConnectionFollowOneRule(t *testing.T) {
+	t.Parallel()
+	longest := strings.Repeat("x", maxName)
+	for command, field := range map[string]string{
+		"client setname": "name", "hello 2 setname": "name", "hello 2 auth ann ann setname": "name",
+		"client setinfo lib-name": "lib-name", "client setinfo lib-ver": "lib-ver",
+	} {
+		newLoginHost(t, 1).expect([][2]string{
+			{"auth ann ann;" + command + " " + longest, "^[^-]"},
+			{command + " x" + longest, "^-ERR .* cannot be longer than 1024 bytes"},
+			{command + ` "two words"`, "^-ERR .* cannot contain spaces"},
+			{command + ` "x\nid=7"`, "^-ERR .* cannot contain spaces"},
+			{command + ` "\x1b[2J"`, "^-ERR .* cannot contain spaces"},
+			{"client info", " " + field + "=" + longest + `\b`},
+		})
+	}
+}
+
+func TestRefusedHelloChangesNothing(t *testing.T) {
+	t.Parallel()
+	newLoginHost(t, 1).expect([][2]string{
+		{"hello 3 setname stranger", "^-NOAUTH HELLO"},
+		{"hello 3 auth ann wrong setname stranger", "^-WRONGPASS"},
+		{`hello 3 auth ann ann setname "a b"`, "^-ERR Client names"},
+		{"ping", "^-NOAUTH"},
+		{"auth ann ann;client info", " name= .* resp=2 "},
+	})
+}
+
 // TestWhatClientsSayOfThemselves covers the library name that a client reports, and the database
 // that it names in COPY.
 func TestWhatClientsSayOfThemselves(t *testing.T) {
