@@ -171,7 +171,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 			c.transaction.bad = true
 		}
 		c.scripts.abandon()
-		c.fail(string(v))
+		c.sayText(c.refuse(cmd, v))
 	}
 	if c.replies.mutes, c.replies.delivers = false, false; v == postpone {
 		return false

@@ -22,13 +22,10 @@ func flushHandler(tables func(*Conn) []*routes.Table) handler {
 				!strings.EqualFold(mode, "sync") && !strings.EqualFold(mode, "async") {
 				return "ERR syntax error"
 			}
-			if c.server.Flush {
-				return proceed
+			if !c.server.Flush {
+				return flushDisabled
 			}
-			for _, t := range tables(c) {
-				auditFlush(c, t, "refused")
-			}
-			return flushDisabled
+			return proceed
 		},
 		run: func(c *Conn, cmd *command) verdict {
 			if cmd.Name == "flushall" {
@@ -66,11 +63,6 @@ func awaitAllDatabases(c *Conn) verdict {
 		return postpone
 	}
 	return "ERR ERR_TIMEOUT the meta servers did not list the databases, so nothing was deleted"
-}
-
-// auditor is a Host that keeps an audit log.
-type auditor interface {
-	Audit(command, table, outcome string)
 }
 
 func auditFlush(c *Conn, table *routes.Table, outcome string) {

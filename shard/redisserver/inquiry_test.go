@@ -138,6 +138,8 @@ func (c *fleetClient) AuditKill(filter, outcome, detail string) {
 	c.fleet.audited = append(c.fleet.audited, fmt.Sprintf("%s: %s: %s", c.user, filter, cmp.Or(detail, outcome)))
 }
 
+func (c *fleetClient) Audit(_, target, outcome string) { c.AuditKill(target, outcome, "") }
+
 func (c *fleetClient) LocalAddress() string        { return fmt.Sprint("port:", c.server) }
 func (c *fleetClient) MayMonitor() bool            { return !c.Restricted() }
 func (c *fleetClient) Restricted() bool            { return c.user != "admin" }

@@ -81,7 +81,6 @@ func killClients(c *Conn, cmd *command) verdict {
 		return problem
 	}
 	if k.user != "" && k.user != c.userName() && c.host.(broker).Restricted() {
-		c.host.AuditKill(k.text, "refused", "")
 		return "NOPERM only an administrator may kill the connections of another user"
 	}
 	if user := c.host.User(); c.host.(broker).Restricted() {

@@ -44,7 +44,7 @@ func configure(c *Conn, cmd *command) verdict {
 	case !c.replies.idle():
 		return postpone
 	case sets:
-		return setNotifications(c, string(words[3]))
+		return setNotifications(c, &command{Command: cmd.Command, words: cloneWords(words)})
 	default:
 		getNotifications(c, cloneWords(words))
 	}
@@ -75,8 +75,8 @@ type settingChange struct {
 
 // setNotifications changes the setting unless the table has that value, and replies when all
 // primaries have it, so that the client's next write is reported.
-func setNotifications(c *Conn, letters string) verdict {
-	classes, ok := redis.ParseEventClasses(letters)
+func setNotifications(c *Conn, cmd *command) verdict {
+	classes, ok := redis.ParseEventClasses(string(cmd.words[3]))
 	if !ok {
 		return "ERR CONFIG SET failed (possibly related to argument '" + notifyParameter +
 			"') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
@@ -92,9 +92,7 @@ func setNotifications(c *Conn, letters string) verdict {
 				s.await(0)
 				return
 			}
-			var w resp.Writer
-			w.Error(err.Error())
-			s.reply(w.B)
+			s.reply(c.refuse(cmd, verdict(err.Error())))
 		})
 	})
 	return proceed

@@ -41,6 +41,7 @@ func atSite(t *testing.T, logins bool, layout string, flush [3]bool, test func(*
 		started := 0
 		s.Cluster = simcluster.Start(t, simcluster.Options{Logins: logins, Replica: func(o *shard.Options) {
 			o.Redis.Tables, o.Redis.Flush, o.Audit = []string{"shop"}, flush[started%len(flush)], log
+			o.Redis.SentinelNames = []string{"mymaster"}
 			started++
 		}})
 		spec := clientlib.TableSpec{Name: "shop", Partitions: 4, Envs: map[string]string{}}
@@ -195,5 +196,37 @@ func TestPrimaryAppliesItsFlushRuleToRelayedRequests(t *testing.T) {
 			t.Errorf("FLUSHDB: %s", reply)
 		}
 		s.wantAudited("ann wipe shop refused")
+	})
+}
+
+func TestRedisPortAuditsEveryRefusal(t *testing.T) {
+	atSite(t, true, "", [3]bool{}, func(t *testing.T, s *site) {
+		s.user("ann", "shop", "read", "write")
+		s.user("bob", "other", "read", "write")
+		for _, c := range []struct{ user, line, record string }{
+			{"", "get secret", " GET "},
+			{"", "hello 3 setname secret", " HELLO "},
+			{"", "secret", " unknown command "},
+			{"ann", "config resetstat", "ann CONFIG RESETSTAT shop"},
+			{"ann", "config set notify-keyspace-events Ex", "ann CONFIG SET shop"},
+			{"ann", "latency reset", "ann LATENCY RESET shop"},
+			{"ann", "latency latest", "ann LATENCY LATEST shop"},
+			{"ann", "client kill user bob", "ann CLIENT KILL user bob"},
+			{"ann", "publish +switch-master secret", "ann PUBLISH shop"},
+			{"ann", "spublish __keyspace@1__:k secret", "ann SPUBLISH shop"},
+			{"ann", "flushdb", "ann FLUSHDB shop"},
+			{"bob", "flushall", "bob FLUSHDB shop"},
+			{"bob", "subscribe news", "bob RPC_PEGASUS_REDIS_READ shop"},
+		} {
+			reply := s.redis(0, c.user)(c.line)
+			if !strings.HasPrefix(reply, "-NO") && !strings.Contains(reply, "redis.flush") {
+				t.Errorf("%s: %s", c.line, reply)
+			}
+			s.wantAudited(c.record + " refused")
+		}
+		text, err := os.ReadFile(s.auditPath)
+		if err != nil || strings.Contains(strings.ToLower(string(text)), "secret") {
+			t.Errorf("%v; the audit log has a word of a client:\n%s", err, text)
+		}
 	})
 }

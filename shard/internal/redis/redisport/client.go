@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -195,6 +196,7 @@ func (r *Client) Login(name, password string, done func(refused error)) {
 		done(errNoLogins)
 		return
 	case !auth.MaySendPassword(r.Session):
+		r.auth.Audit.LoginRefused(r.Session.RemoteAddr, name, errPlaintextPassword)
 		done(errPlaintextPassword)
 		return
 	}
@@ -216,8 +218,16 @@ func (r *Client) Login(name, password string, done func(refused error)) {
 	})
 }
 
-// Audit records a command that changes a whole table.
+// maxAuditedTarget bounds the text by which a repeated refusal is recognized.
+const maxAuditedTarget = 1 << 10
+
+// Audit records a refusal, or a command that changes a whole table.
 func (r *Client) Audit(command, table, outcome string) {
+	if outcome == audit.Refused { // a pipeline of these must not crowd out other records
+		from := session.Dest{Ref: r.Session.Ref(), Shard: r.auth.ID, Who: r.State.Who}
+		r.auth.AuditDenial(&from, command, strings.Clone(table[:min(len(table), maxAuditedTarget)]))
+		return
+	}
 	r.auth.Audit.Write(audit.Record{
 		Who: r.State.Who, From: r.Session.RemoteAddr, Action: command, Target: table, Outcome: outcome,
 	})
@@ -276,7 +286,7 @@ func (r *Client) Abort(why error) { r.Session.Abort(why) }
 var errConfigDenied = errors.New("NOPERM this user has no permissions to change the settings of this table")
 
 // Configure changes a table setting. The server asks the meta servers in its own name, so it checks
-// and audits the client's permission itself.
+// the client's permission and audits the change itself.
 func (r *Client) Configure(table, key, value string, done func(error)) {
 	p, who := r.port, r.State.Who
 	change := func(ctx context.Context) error {
@@ -302,13 +312,13 @@ func (r *Client) Configure(table, key, value string, done func(error)) {
 		switch {
 		case err == nil:
 			record.Outcome = audit.Done
-		case errors.Is(err, errConfigDenied):
-			record.Outcome = audit.Refused
-		default:
+		case !errors.Is(err, errConfigDenied):
 			record.Outcome, err = err.Error(), errors.New("ERR "+err.Error())
 		}
 		r.auth.Loop.Post(func() {
-			r.auth.Audit.Write(record)
+			if record.Outcome != "" { // the connection audits a refusal
+				r.auth.Audit.Write(record)
+			}
 			done(err)
 		})
 	}()

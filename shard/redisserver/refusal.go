@@ -1,0 +1,56 @@
+package redisserver
+
+import (
+	"strings"
+
+	"pegasus/netcore/access/audit"
+	"pegasus/netcore/resp"
+)
+
+// auditor is a Host that keeps an audit log.
+type auditor interface {
+	Audit(command, table, outcome string)
+}
+
+// refuse returns the reply for a verdict, and audits it if it denies a permission. Every refusal
+// that the port decides passes here, so a new one needs only the right error code. Primaries and
+// logins audit theirs.
+func (c *Conn) refuse(cmd *command, v verdict) []byte {
+	a, audits := c.host.(auditor)
+	if audits && v.denies() {
+		action, targets := c.auditedAs(cmd)
+		for _, target := range targets {
+			a.Audit(action, target, audit.Refused)
+		}
+	}
+	var w resp.Writer
+	w.Error(string(v))
+	return w.B
+}
+
+func (v verdict) denies() bool {
+	return strings.HasPrefix(string(v), "NOPERM ") || strings.HasPrefix(string(v), "NOAUTH ") || v == flushDisabled
+}
+
+// auditedAs describes a command for the audit log. It leaves out all words that may be data or a
+// password, and those of a client that has yet to authenticate.
+func (c *Conn) auditedAs(cmd *command) (action string, targets []string) {
+	if cmd.Command == nil {
+		return "unknown command", []string{""}
+	}
+	action, target := strings.ToUpper(cmd.Name), c.db.table.Name
+	switch {
+	case c.host.NeedsLogin():
+		target = ""
+	case cmd.Name == "flushall":
+		for _, t := range numberedTables(c) {
+			targets = append(targets, t.Name)
+		}
+		return "FLUSHDB", targets
+	case cmd.Name == "client" && isSubcommand(cmd.words, "kill"):
+		action, target = "CLIENT KILL", strings.Join(texts(cmd.words[2:]), " ")
+	case cmd.Name == "config", cmd.Name == "latency":
+		action += " " + strings.ToUpper(string(cmd.words[1]))
+	}
+	return action, []string{target}
+}
