@@ -203,7 +203,7 @@ func (sh *Shard) refuses(p *partition, d session.Dest, req *proto.Request) bool 
 		if g.Unrestricted(d.Who) || d.Who != nil {
 			return false
 		}
-	} else if p.permits.Allows(g, d.Who, req, sh.tables) {
+	} else if p.permits.Allows(g, d.Who, req, sh.tables, p.FreshEnv) {
 		return false
 	} else if d.Who != nil && req.Code != proto.CodeClearScanner && p.mayHaveStaleName(req) {
 		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrObjectNotFound)

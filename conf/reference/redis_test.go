@@ -49,6 +49,29 @@ func TestRedisCommands(t *testing.T) {
 	s.Check(t, "redis-commands.md")
 }
 
+func TestWritesThatNeedRead(t *testing.T) {
+	var blind, revealing, options []string
+	for _, c := range redisserver.Commands() {
+		name := strings.ToUpper(c.Name)
+		switch {
+		case !c.Write:
+		case c.NeedsRead([][]byte{[]byte(c.Name)}):
+			revealing = append(revealing, Code(name))
+		default:
+			blind = append(blind, Code(name))
+		}
+		if c.ReadsWith.Names != nil {
+			options = append(options, Code(name)+" with "+Code(strings.ToUpper(strings.Join(c.ReadsWith.Names, "`, `"))))
+		}
+	}
+	var s Section
+	s.Table("permissions", "Redis commands")
+	s.Row("`write`", strings.Join(blind, ", "))
+	s.Row("`write`, and `read` for an option", strings.Join(options, "; "))
+	s.Row("`write` and `read`", strings.Join(revealing, ", "))
+	CheckGenerated(t, "conf/docs/internals/security.md", s.String())
+}
+
 func printCosts(s *Section) {
 	s.Printf("\n## Costs\n\nThe records and bytes that a command reads and writes follow the complexity that Redis documents, with these exceptions.\n")
 	s.Printf("A large string is [in chunks](redis-compatibility.md#large-strings) once it has been changed in place.\n")

@@ -9,30 +9,44 @@ import (
 )
 
 // NeedsRead reports whether a command needs the read permission, apart from the write permission
-// that Command.Write asks for. A command does unless its entry says that it neither returns,
-// compares nor copies stored data. As in Redis ACLs, the existence, type or length of a key, and
-// the number of elements changed, do not count as data.
+// that Command.Write asks for. A command does unless its entry says that neither its reply nor its
+// choice of elements to remove depends on stored values: a comparison reveals them by bisection. The
+// type, length and expiry of a key, the IDs of stream entries, and whether a named key, field or
+// member exists do not count as values.
 func (c *Command) NeedsRead(words [][]byte) bool {
-	return !c.writeOnly || c.readsIf != nil && c.readsIf(words)
-}
-
-func setReads(words [][]byte) bool {
-	return len(words) > 3 && slices.ContainsFunc(words[3:], func(w []byte) bool {
-		return isWord(w, "get") || wordIndex(w, "ifeq", "ifne", "ifdeq", "ifdne") >= 0
-	})
-}
-
-// delexReads reports whether DELEX has a condition, which compares the value.
-func delexReads(words [][]byte) bool { return len(words) > 2 }
-
-func zaddReads(words [][]byte) bool {
-	// The options end at the first score, so a member may be named like one.
-	for i := 2; i < len(words) && isZaddOption(words[i]); i++ {
-		if isWord(words[i], "incr") {
-			return true
-		}
+	if !c.writeOnly || c.ReadsWith.find == nil {
+		return !c.writeOnly
 	}
-	return false
+	options := c.ReadsWith.find(words)
+	return slices.ContainsFunc(c.ReadsWith.Names, func(name string) bool { return hasWord(options, name) })
+}
+
+// ReadOptions are the options that make a write return or compare a value.
+type ReadOptions struct {
+	Names []string
+	// find returns the words of a command that can be options.
+	find func(words [][]byte) [][]byte
+}
+
+// CH counts the members whose score differs. Without it, GT and LT do not affect the reply.
+var (
+	setReads    = ReadOptions{[]string{"get", "ifeq", "ifne", "ifdeq", "ifdne"}, optionsFrom(3)}
+	delexReads  = ReadOptions{[]string{"ifeq", "ifne", "ifdeq", "ifdne"}, optionsFrom(2)}
+	zaddReads   = ReadOptions{[]string{"ch", "incr"}, zaddOptions}
+	geoaddReads = ReadOptions{[]string{"ch"}, zaddOptions}
+)
+
+func optionsFrom(first int) func([][]byte) [][]byte {
+	return func(words [][]byte) [][]byte { return words[min(first, len(words)):] }
+}
+
+// zaddOptions ends at the first score, so a member may be named like an option.
+func zaddOptions(words [][]byte) [][]byte {
+	options, n := words[min(2, len(words)):], 0
+	for n < len(options) && isZaddOption(options[n]) {
+		n++
+	}
+	return options[:n]
 }
 
 func isZaddOption(word []byte) bool {

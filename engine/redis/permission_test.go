@@ -18,6 +18,7 @@ func TestNeedsRead(t *testing.T) {
 	for script, want := range map[string]bool{
 		"SET k v": false, "SET get get EX 5": false, "SET k v gEt": true, "SET k v EX 5 GET": true,
 		"ZADD k NX 1 incr": false, "ZADD k xx INCR 1 m": true, "ZADD k \u0131ncr 1 m": true,
+		"ZADD k GT 1 ch": false, "ZADD k XX GT CH 1 m": true, "GEOADD k NX 1 1 ch": false, "GEOADD k ch 1 1 m": true,
 		"SADD k a; SREM k a": false, "HSET k f v; DEL k; RPUSH k a": false, "DEL k; HGETALL k": true, Watched + " k digest; DEL k": true,
 		"SET k v IFEQ old": true, "SET k ifeq": false, "DELEX k": false, "DELEX k IFNE v": true, "PFADD k a": false,
 		"HSETEX k FNX FIELDS 1 f v": false, "HGETEX k FIELDS 1 f": true, "MSETEX 1 k v NX": false, "DELIFEQ k v": true,

@@ -57,10 +57,10 @@ type Command struct {
 	locate func(words [][]byte) (positions []int, errText string)
 	// writesIf, if set, reports whether a Write command writes with these words.
 	writesIf func(words [][]byte) bool
-	// writeOnly marks a command that needs no read permission unless readsIf is set and reports
-	// true; see NeedsRead.
+	// writeOnly marks a command that needs no read permission, unless it has an option of
+	// ReadsWith; see NeedsRead.
 	writeOnly bool
-	readsIf   func(words [][]byte) bool
+	ReadsWith ReadOptions
 	// names are the positions of field or member names; from is 0 if there are none.
 	names struct{ from, step int }
 	// blind is the word count at which the command overwrites a string without reading it.

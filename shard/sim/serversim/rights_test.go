@@ -230,3 +230,19 @@ func TestRedisPortAuditsEveryRefusal(t *testing.T) {
 		}
 	})
 }
+
+func TestWriterCannotCompareScores(t *testing.T) {
+	atSite(t, true, "", [3]bool{}, func(t *testing.T, s *site) {
+		table, port := s.open(s.user("ann", "shop", "write"), "shop"), s.redis(0, "ann")
+		got := []string{port("zadd k 5 m"), port("zadd k gt 4 m"), port("zadd k gt ch 4 m")}
+		if got[0] != "1" || got[1] != "0" || !strings.HasPrefix(got[2], "-NOPERM") {
+			t.Errorf("got %q", got)
+		}
+		for sortKey, want := range map[string]bool{"m": false, "\x00s12345678m": true} {
+			_, err := table.CheckAndSet(t.Context(), []byte("k"), []byte(sortKey), clientlib.CheckTypeValueExist, nil, nil, nil, nil)
+			if errors.Is(err, proto.ErrACLDeny) != want {
+				t.Errorf("a check of %q: %v, want a denial: %v", sortKey, err, want)
+			}
+		}
+	})
+}

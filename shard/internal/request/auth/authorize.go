@@ -3,7 +3,10 @@ package auth
 import (
 	"time"
 
+	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
 	"pegasus/engine/transaction"
 	"pegasus/netcore/access"
 	"pegasus/netcore/access/audit"
@@ -27,8 +30,8 @@ func (p *TableACL) Describe(app *proto.AppInfo) {
 }
 
 // Allows reports whether a principal may make a request for the records of the partition. tables
-// has the settings of the tables by their ID.
-func (p *TableACL) Allows(g *access.Guard, who *access.Principal, req *proto.Request, tables map[int32]proto.TableSettings) bool {
+// has the settings of the tables by their ID. env is called only for a principal that may not read.
+func (p *TableACL) Allows(g *access.Guard, who *access.Principal, req *proto.Request, tables map[int32]proto.TableSettings, env func() *rrdb.Env) bool {
 	need := req.Code.Need()
 	if need.On != proto.ScopeTable || g.Unrestricted(who) {
 		return true
@@ -46,27 +49,48 @@ func (p *TableACL) Allows(g *access.Guard, who *access.Principal, req *proto.Req
 	case req.Code == proto.CodeRedisWrite:
 		return !p.redis.NeedsRead(req.Args)
 	case req.Code == proto.CodeTransaction:
-		return !revealsData(req)
+		return !revealsData(req, env())
 	}
 	// With Ranger policies, Apache Pegasus asks only for WRITE for its own operations.
-	return rules.ByRanger() || !revealsData(req)
+	return rules.ByRanger() || !revealsData(req, env())
 }
 
 // revealsData reports whether the reply to a write depends on a stored value. A comparison does,
 // even if the value is not returned: repeated comparisons find it by bisection.
-func revealsData(req *proto.Request) bool {
+func revealsData(req *proto.Request, env *rrdb.Env) bool {
 	switch req.Code {
 	case proto.CodeIncr:
 		return true
 	case proto.CodeCheckAndSet:
 		var r proto.CheckAndSetRequest
-		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty
+		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty ||
+			keyIsData(env, r.HashKey, r.CheckSortKey)
 	case proto.CodeTransaction:
 		var r txnwire.Request
-		return r.DecodeArgs(req.Args) != nil || transaction.RevealsData(&r)
+		return r.DecodeArgs(req.Args) != nil || transaction.RevealsData(&r) || checksData(env, &r)
 	case proto.CodeCheckAndMutate:
 		var r proto.CheckAndMutateRequest
-		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty
+		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty ||
+			keyIsData(env, r.HashKey, r.CheckSortKey)
+	}
+	return false
+}
+
+// keyIsData reports whether the existence of a record can reveal a value. The internal records of a
+// sorted set have its scores in their sort keys.
+func keyIsData(env *rrdb.Env, hashKey, sortKey []byte) bool {
+	role, _, _ := keystore.RoleOf(hashKey, sortKey)
+	return env.RedisHeads && (role == keystore.RoleBeforeHead || role == keystore.RoleAfterHead)
+}
+
+// checksData reports whether a transaction has a condition on a record for which keyIsData holds.
+func checksData(env *rrdb.Env, r *txnwire.Request) bool {
+	var op txnwire.Op
+	for list := r.If; list.Next(&op); {
+		hashKey, sortKey, _ := engine.SplitKey(op.Key)
+		if keyIsData(env, hashKey, sortKey) {
+			return true
+		}
 	}
 	return false
 }
