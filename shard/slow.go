@@ -22,7 +22,7 @@ func (p *partition) explain(c *session.Call, rawKey []byte, command []string, s 
 	r := slowlog.Entry{
 		At: p.shard.node.clock.Now(), GPID: p.gpid, Table: p.app.AppName, Kind: meter.KindOf(c.To.Code), Bytes: bytes, Total: now - c.Arrived(), Stages: s,
 		Members: 1 + len(p.assigned.Wanted().Secondaries), Traced: c.Trace != 0, Result: result,
-		Command: command, Allowed: p.permits.Table.Allowed,
+		Command: command, Allowed: p.permits.Table.Allowed, Original: p.permits.Table.Original,
 	}
 	r.SetKey(rawKey)
 	p.shard.separateStalls(&r.Stages, c.Arrived(), c.At)

@@ -31,7 +31,7 @@ func init() {
 		judgedBy(catalogOf, (*catalog.Controller).ChangeIdempotent), func(a *proto.SetAtomicIdempotentResponse, o outcome) {
 			a.Err, a.OldAtomicIdempotent, a.HintMessage = o.Err, o.OldFlag, o.Hint
 		})
-	proposes(proto.CodeCMCreateApp, func(r *proto.CreateAppRequest) subjects { return named(r.AppName) },
+	proposes(proto.CodeCMCreateApp, func(r *proto.CreateAppRequest) subjects { return subjects{created: r} },
 		judgedBy(catalogOf, (*catalog.Controller).CreateTable), func(a *proto.CreateAppResponse, o outcome) {
 			a.Err, a.AppID, a.Hint = o.Err, o.AppID, control.HintOf(o.Result)
 		})
@@ -57,7 +57,7 @@ func init() {
 		sweptBy(catalogOf, (*catalog.Controller).QueryCompact), func(a *proto.QueryAppManualCompactResponse, o outcome) { a.Err, a.HintMsg = o.Err, o.Hint })
 	trims(reads(proto.CodeCMListApps, allTables, readBy(catalogOf, (*catalog.Controller).ListApps), func(a *proto.ListAppsResponse, o outcome) { a.Err = o.Err }),
 		func(_ *state.State, a *proto.ListAppsResponse, visible tableFilter) {
-			a.Infos = slices.DeleteFunc(slices.Clone(a.Infos), func(i proto.AppInfo) bool { return !visible(access.TableOf(i.AppName, i.Envs)) })
+			a.Infos = slices.DeleteFunc(slices.Clone(a.Infos), func(i proto.AppInfo) bool { return !visible(access.TableOf(&i)) })
 		})
 }
 

@@ -5,12 +5,15 @@ import (
 
 	"pegasus/metasvc/state"
 	"pegasus/netcore/access"
+	"pegasus/netcore/proto"
 )
 
 // subjects are the tables that a request is about. The caller needs the RPC's permission on each.
 type subjects struct {
 	ids   []int32 // of tables that may have been dropped
 	names []string
+	// created is the request for a new table, which may be a copy.
+	created *proto.CreateAppRequest
 	// all marks a list of tables. Any authenticated caller gets it, filtered to the visible tables.
 	all bool
 }
@@ -41,6 +44,9 @@ func Subjects(st *state.State, args any) (out []access.Table) {
 	}
 	for _, name := range s.names {
 		out = append(out, st.AccessTo(name))
+	}
+	if s.created != nil {
+		out = append(out, st.AccessToNew(s.created))
 	}
 	return out
 }

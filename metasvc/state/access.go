@@ -36,15 +36,25 @@ var originalBook = access.Original()
 // AccessTo returns the attributes that permissions on a table depend on. The table need not exist.
 func (s *State) AccessTo(name string) access.Table {
 	if a := s.names[name]; a != nil {
-		return access.TableOf(name, a.Info.Envs)
+		return access.TableOf(&a.Info)
 	}
 	return access.Table{Name: name}
+}
+
+// AccessToNew is AccessTo for a table that is to be created. The leader verifies the mark of a copy.
+func (s *State) AccessToNew(r *proto.CreateAppRequest) access.Table {
+	t := s.AccessTo(r.AppName)
+	original, ok := strings.CutSuffix(r.AppName, proto.CopyName(""))
+	if ok && s.names[r.AppName] == nil && r.Options.Envs[proto.EnvCopyOf] != "" {
+		t.Original = s.AccessTo(original).GrantName()
+	}
+	return t
 }
 
 // AccessToID is AccessTo for a table by id, also a dropped one.
 func (s *State) AccessToID(id int32) access.Table {
 	if a := s.App(id); a != nil {
-		return access.TableOf(a.Info.AppName, a.Info.Envs)
+		return access.TableOf(&a.Info)
 	}
 	return access.Table{}
 }

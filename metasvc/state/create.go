@@ -68,6 +68,7 @@ func (c *CreateApp) apply(s *State, d *Delta) Result {
 	if a.Info.Envs == nil {
 		a.Info.Envs = make(map[string]string)
 	}
+	s.inheritOriginal(a)
 	s.revision++
 	s.nextApp++
 	a.Revision = s.revision

@@ -88,6 +88,9 @@ func envsToDelete(envs map[string]string, r *proto.UpdateAppEnvRequest) []string
 		if k == proto.EnvRedisLayout && proto.ValidRedisLayout(envs[k]) {
 			continue // the records would not be found any more
 		}
+		if k == proto.EnvOriginal {
+			continue // other grants would apply
+		}
 		if prefix == "" || len(k) > len(prefix)+1 && strings.HasPrefix(k, prefix+".") {
 			gone = append(gone, k)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"pegasus/metasvc/state/conflict"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -140,7 +141,7 @@ func (c *ReplaceApp) exchange(s *State, table, replacement *App, d *Delta) {
 		(&RenameApp{proto.RenameAppRequest{OldAppName: a.Info.AppName, NewAppName: name}}).apply(s, d)
 	}
 	envs := InheritedEnvs(table.Info.Envs)
-	for _, own := range []string{proto.EnvRedisLayout, EnvValidateHash} {
+	for _, own := range []string{proto.EnvRedisLayout, EnvValidateHash, proto.EnvOriginal} {
 		if value, ok := replacement.Info.Envs[own]; ok {
 			envs[own] = value
 		}
@@ -154,6 +155,24 @@ func (c *ReplaceApp) exchange(s *State, table, replacement *App, d *Delta) {
 	rename(table, proto.ReplacedName(name))
 	rename(replacement, name)
 	c.drop(s, table, d)
+}
+
+// keepOriginal marks a copy or a replaced table that is about to be recalled under its derived name,
+// because the recall removes the settings by which it is recognized.
+func (s *State) keepOriginal(a *App, name string) {
+	original := s.AccessToID(a.Info.AppID).Original
+	if original != "" && name == a.Info.AppName && s.ClusterVersion() >= clusterversion.RecalledOriginals {
+		a.Info.Envs = maps.Clone(a.Info.Envs)
+		a.Info.Envs[proto.EnvOriginal] = original
+	}
+}
+
+// inheritOriginal passes that mark on to a new copy of the table.
+func (s *State) inheritOriginal(a *App) {
+	original := s.AccessTo(strings.TrimSuffix(a.Info.AppName, proto.CopyName(""))).Original
+	if original != "" && a.IsCopy() && s.ClusterVersion() >= clusterversion.RecalledOriginals {
+		a.Info.Envs[proto.EnvOriginal] = original
+	}
 }
 
 // InheritedEnvs returns the settings that a replacement takes over from its original: all but those

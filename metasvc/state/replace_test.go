@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -94,4 +95,56 @@ func TestCopyLosesItsMarkBeforeItGetsAnotherUse(t *testing.T) {
 	if a := s.App(2); !a.Available() || !maps.Equal(a.Info.Envs, map[string]string{proto.EnvRedisLayout: proto.LayoutSlots}) {
 		t.Errorf("the recalled copy: %+v", a.Info)
 	}
+}
+
+func TestDerivedTablesHaveTheGrantsOfTheOriginal(t *testing.T) {
+	recall := func(id int32, name string) Body {
+		return &RecallApp{Request: proto.RecallAppRequest{AppID: id, NewAppName: name}}
+	}
+	want := func(s *State, when string, id int32, name string, commands ...Body) {
+		t.Helper()
+		for _, c := range commands {
+			res := s.ApplyAt(1, &Command{Body: c}, new(Delta))
+			if res.Err != proto.ErrOK {
+				t.Fatalf("%s: %+v", when, res)
+			}
+		}
+		got := s.AccessToID(id)
+		if got.GrantName() != name {
+			t.Errorf("%s: %s has the grants of %s, want %s", when, got.Name, got.GrantName(), name)
+		}
+	}
+	finalized := func() *State {
+		s := replacing(t)
+		want(s, "the original", 1, "t", &RaiseVersion{To: clusterversion.StampOf(clusterversion.RecalledOriginals)})
+		return s
+	}
+	exchanged := func() *State {
+		s := finalized()
+		want(s, "during the merge", 2, "t")
+		want(s, "dropped", 1, "t", replaceStep(proto.ReplaceExchange, seal(t, s)))
+		return s
+	}
+	s := exchanged()
+	want(s, "recalled", 1, "t", recall(1, ""))
+	clearAll := &UpdateAppEnv{Request: proto.UpdateAppEnvRequest{AppName: "t_merged", Op: proto.AppEnvOpClear, ClearPrefix: new(string)}}
+	want(s, "without its settings", 1, "t", clearAll)
+	want(s, "dropped and recalled again", 1, "t", dropTable("t_merged"), recall(1, "t_merged"))
+
+	second := createTable("t_merged_merging")
+	second.Request.Options.Envs = map[string]string{proto.EnvCopyOf: "1"}
+	want(s, "copy of the recalled table", 3, "t", second)
+	for _, step := range []proto.ReplaceStep{proto.ReplaceBlock, proto.ReplaceSeal, proto.ReplaceExchange} {
+		c := replaceStep(step, s.App(1).Block().Lease)
+		c.Copy = 3
+		want(s, "second merge", 3, "t", c)
+	}
+	want(s, "replaced twice", 1, "t")
+	want(s, "renamed", 3, "u", renameTable("t_merged", "u"))
+
+	want(exchanged(), "recalled under another name", 1, "u_merged", recall(1, "u_merged"))
+	want(finalized(), "abandoned and recalled", 2, "t", replaceStep(proto.ReplaceAbandon, 0), recall(2, ""))
+	want(replacing(t), "recalled beside servers that store no mark", 2, "t_merging", replaceStep(proto.ReplaceAbandon, 0), recall(2, ""))
+	want(finalized(), "ordinary table", 3, "t_merged", createTable("t_merged"))
+	want(finalized(), "dropped ordinary table", 3, "t_merged", createTable("t_merged"), dropTable("t_merged"))
 }

@@ -54,6 +54,7 @@ func (c *RecallApp) apply(s *State, d *Delta) Result {
 	a := s.App(c.Request.AppID)
 	s.revision++
 	a.Revision = s.revision
+	s.keepOriginal(a, c.name(a))
 	a.Info.Status, a.Info.AppName = proto.AppAvailable, c.name(a)
 	a.putBlock(proto.ClientBlock{})
 	if a.IsCopy() { // it becomes an ordinary table

@@ -6,6 +6,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,7 +43,13 @@ type Table struct {
 	// Allowed are the users in the setting replica_access_controller.allowed_users. If there are
 	// any, grants to Everyone do not apply to the table.
 	Allowed []string
+	// Original is set for a copy or a replaced table. Its records are those of the table with that
+	// name, so a grant that happens to cover the derived name must not open it.
+	Original string
 }
+
+// GrantName is the name to which grants and policies apply.
+func (t Table) GrantName() string { return cmp.Or(t.Original, t.Name) }
 
 // Rules is an ACL snapshot prepared for lookups. It is immutable: each snapshot gets new Rules.
 type Rules struct {
@@ -126,7 +133,7 @@ func (r *Rules) OnTable(w *Principal, t Table) proto.Right {
 		return AllRights
 	}
 	if r.ranger != nil {
-		return r.ranger.onTable(w.Name, r.groupsOf(w), t.Name)
+		return r.ranger.onTable(w.Name, r.groupsOf(w), t.GrantName())
 	}
 	var have proto.Right
 	if slices.Contains(t.Allowed, w.Name) {
@@ -137,7 +144,7 @@ func (r *Rules) OnTable(w *Principal, t Table) proto.Right {
 		if g.To == Everyone && len(t.Allowed) > 0 {
 			continue
 		}
-		if covers(g.On, t.Name) && r.appliesTo(g, w) {
+		if covers(g.On, t.GrantName()) && r.appliesTo(g, w) {
 			have |= g.Rights
 		}
 	}

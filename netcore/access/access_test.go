@@ -132,10 +132,10 @@ func TestWords(t *testing.T) {
 
 // Env lists are written by hand.
 func TestAllowedUsers(t *testing.T) {
-	if got := TableOf("t", map[string]string{AllowedEnv: " ann, bob,,ann "}); !slices.Equal(got.Allowed, []string{"ann", "bob"}) {
+	if got := TableOf(&proto.AppInfo{AppName: "t", Envs: map[string]string{AllowedEnv: " ann, bob,,ann "}}); !slices.Equal(got.Allowed, []string{"ann", "bob"}) {
 		t.Errorf("%q", got.Allowed)
 	}
-	if got := TableOf("t", nil); got.Allowed != nil || got.Name != "t" {
+	if got := TableOf(&proto.AppInfo{AppName: "t"}); got.Allowed != nil || got.Name != "t" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -91,6 +91,9 @@ const (
 	// BatchedCopies gates the batched writes of `merge` and `set_layout`. Without it, they may not
 	// catch up with a busy table, and need the log of all writes during the copy.
 	BatchedCopies = v7
+	// RecalledOriginals gates the mark with which a table that is recalled as `TABLE_merged` or
+	// `TABLE_merging` keeps the grants of `TABLE`. Without it, recall it under another name.
+	RecalledOriginals = v8
 )
 
 // Redis keys.

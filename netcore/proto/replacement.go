@@ -19,6 +19,9 @@ const (
 	EnvBlock = EnvReplacement + "block"
 	// EnvCopiedUntil is the time at which the copy replaced the original, in Unix microseconds.
 	EnvCopiedUntil = EnvReplacement + "copied_until"
+	// EnvOriginal keeps the result of OriginalName for a table that was recalled under its derived
+	// name. It needs cluster version 8.
+	EnvOriginal = EnvReplacement + "original"
 )
 
 // ClientBlock makes a table refuse writes, or all requests, while a lease lasts. The zero value
@@ -85,3 +88,30 @@ func CopyName(table string) string { return table + "_merging" }
 
 // ReplacedName returns the name under which a replaced table is dropped.
 func ReplacedName(table string) string { return table + "_merged" }
+
+// NameBefore undoes CopyName or ReplacedName. ok is false for any other name.
+func NameBefore(derived string) (name string, ok bool) {
+	name, ok = strings.CutSuffix(derived, CopyName(""))
+	if ok {
+		return name, true
+	}
+	return strings.CutSuffix(derived, ReplacedName(""))
+}
+
+// OriginalName returns the name from which a replacement has derived that of a table, or "". The
+// settings must confirm it, because a user may give an ordinary table such a name.
+func OriginalName(table string, envs map[string]string, dropped bool) string {
+	name, ok := NameBefore(table)
+	if !ok {
+		return ""
+	}
+	for earlier := name; ok; earlier, ok = NameBefore(earlier) { // a recalled table may be replaced in turn
+		if earlier == envs[EnvOriginal] {
+			return earlier
+		}
+	}
+	if envs[EnvCopyOf] != "" || dropped && ClientBlockOf(envs).Reads { // the exchange leaves its block
+		return name
+	}
+	return ""
+}

@@ -56,7 +56,7 @@ func slowLog(c *Conn, cmd *command) verdict {
 func slowCommands(c *Conn, reports []inspect.Report, right proto.Right) (found []inspect.SlowCommand) {
 	for i := range reports {
 		for _, e := range reports[i].Slow {
-			if c.host.Rights(access.Table{Name: e.Table, Allowed: e.Allowed})&right != 0 {
+			if c.host.Rights(access.Table{Name: e.Table, Allowed: e.Allowed, Original: e.Original})&right != 0 {
 				found = append(found, e)
 			}
 		}

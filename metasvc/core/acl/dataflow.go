@@ -153,6 +153,10 @@ func (c *Controller) restoreRequirements(r *proto.RestoreRequest) []Requirement 
 			return clusterControl("the table has expired, and the request names no single backup of it")
 		}
 		source = c.State().AccessTo(backups[i].NameOf(r.AppID))
+		_, derived := proto.NameBefore(source.Name)
+		if derived {
+			return clusterControl("the table has expired, and may have been a copy or a replaced table")
+		}
 	}
 	needs := []Requirement{{proto.OnTable(proto.RightControl), source, fmt.Sprintf("the backup is of table %d", r.AppID)}}
 	for a := c.State().App(r.AppID); a != nil && r.More != nil; {

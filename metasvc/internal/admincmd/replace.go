@@ -16,7 +16,7 @@ var replaceCommand = command{
 	usage: "<step> <app_id> <app_id of the copy> <lease>",
 }
 
-// replaceTable needs the permissions to rename and drop the tables.
+// replaceTable needs the permissions to rename and drop the tables. The derived names need none.
 func (s *Commands) replaceTable(by *server.Caller, args []string, reply func(string)) {
 	r, ok := parseReplace(args)
 	if !ok {
@@ -28,11 +28,6 @@ func (s *Commands) replaceTable(by *server.Caller, args []string, reply func(str
 	tables := []access.Table{table}
 	if r.Copy != 0 {
 		tables = append(tables, st.AccessToID(r.Copy))
-	} else {
-		tables = append(tables, st.AccessTo(proto.CopyName(table.Name)))
-	}
-	if r.Step == proto.ReplacePrepare || r.Step == proto.ReplaceExchange {
-		tables = append(tables, st.AccessTo(proto.ReplacedName(table.Name)))
 	}
 	for _, need := range []proto.Need{proto.CodeCMRenameApp.Need(), proto.CodeCMDropApp.Need()} {
 		if !s.May(by, need, tables) {

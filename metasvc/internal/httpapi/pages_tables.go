@@ -113,7 +113,7 @@ func (s *API) pageApps(c *pageCall, reply func(httpfront.Response)) {
 	sees, general, summary := s.VisibleTables(c.by), table{}, table{}
 	for _, a := range s.Core.State().Tables() {
 		info := a.Info
-		if !sees(access.TableOf(info.AppName, info.Envs)) {
+		if !sees(access.TableOf(&info)) {
 			continue
 		}
 		dropped, expires := "-", "-"

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/metasvc/console"
 	"pegasus/netcore/access"
+	"pegasus/netcore/health/statename"
 	"pegasus/netcore/proto"
 )
 
@@ -17,7 +18,11 @@ func TrimOverview(o *console.Overview, all bool, sees func(access.Table) bool) *
 	}
 	visible := map[string]bool{}
 	o.Tables = slices.DeleteFunc(o.Tables, func(t console.Table) bool {
-		see := sees(access.TableOf(t.Name, t.Envs))
+		app := proto.AppInfo{AppName: t.Name, Envs: t.Envs}
+		if t.Status == statename.Of(proto.AppDropped) {
+			app.Status = proto.AppDropped
+		}
+		see := sees(access.TableOf(&app))
 		visible[t.Name] = visible[t.Name] || see
 		return !see
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/shelltest"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/access/audit"
@@ -244,5 +246,64 @@ func TestWriterCannotCompareScores(t *testing.T) {
 				t.Errorf("a check of %q: %v, want a denial: %v", sortKey, err, want)
 			}
 		}
+	})
+}
+
+// shell runs a command of the shell as a user.
+func (s *site) shell(user string, args ...string) error {
+	_, err := shelltest.Run(s.t.Context(), []string{s.Metas[0].Address()}, func(o *clientlib.Options) {
+		o.User, o.Password = user, password
+		s.Complete(o)
+	}, args...)
+	return err
+}
+
+func TestMergeIsAuthorizedByTheNameOfTheOriginal(t *testing.T) {
+	atSite(t, true, "", [3]bool{}, func(t *testing.T, s *site) {
+		ctx, id, key := t.Context(), s.shop.ID(), []byte("k")
+		owner, neighbour := s.user("owner", "shop", "all"), s.user("ann", "shop_*", "all")
+		testenv.Must(t, s.shop.Set(ctx, key, nil, []byte("confidential")))
+		read := func(client *clientlib.Client, name string) error {
+			table, err := client.OpenTable(ctx, name)
+			if err == nil {
+				_, err = table.Get(ctx, key, nil)
+			}
+			return err
+		}
+		wantDenied := func(what string, err error) {
+			t.Helper()
+			if !errors.Is(err, proto.ErrACLDeny) {
+				t.Errorf("%s: %v", what, err)
+			}
+		}
+
+		_, err := s.Admin.ReplaceTable(ctx, proto.ReplaceRequest{Step: proto.ReplacePrepare, Table: id})
+		testenv.Must(t, err)
+		unfinished := clientlib.TableSpec{Name: "shop_merging", Partitions: 1, Envs: map[string]string{proto.EnvCopyOf: fmt.Sprint(id)}}
+		_, err = neighbour.CreateTable(ctx, unfinished)
+		wantDenied("the creation of a copy", err)
+		_, err = owner.CreateTable(ctx, unfinished)
+		testenv.Must(t, errors.Join(err, read(owner, "shop_merging")))
+		wantDenied("a read of the copy", read(neighbour, "shop_merging"))
+		wantDenied("a drop of the copy", neighbour.DropTable(ctx, "shop_merging"))
+
+		testenv.Must(t, s.shell("owner", "merge", "shop", "--to", "2", "--yes"))
+		wantDenied("a recall", s.shell("ann", "recall", fmt.Sprint(id)))
+		wantDenied("a recall under another name", s.shell("ann", "recall", fmt.Sprint(id), "shop_mine"))
+		dropped, err := neighbour.ListTables(ctx, proto.AppDropped)
+		if err != nil || len(dropped) > 0 {
+			t.Errorf("ann sees %d dropped tables, %v", len(dropped), err)
+		}
+
+		testenv.Must(t, s.shell("owner", "recall", fmt.Sprint(id)))
+		testenv.Must(t, read(owner, "shop_merged"))
+		wantDenied("a read of the recalled table", read(neighbour, "shop_merged"))
+		wantDenied("a rename of the recalled table", s.shell("ann", "rename", "shop_merged", "shop_mine"))
+
+		testenv.Must(t, owner.DropTable(ctx, "shop_merged"))
+		_, err = neighbour.CreateTable(ctx, clientlib.TableSpec{Name: "shop_merged", Partitions: 1})
+		testenv.Must(t, err)
+		testenv.Must(t, simcluster.Await(time.Minute, func(context.Context) error { return read(neighbour, "shop_merged") }))
+		wantDenied("a read of an ordinary table by the owner of shop", read(s.user("other", "shop", "all"), "shop_merged"))
 	})
 }

@@ -78,10 +78,11 @@ type Entry struct {
 	Traced    bool // requested by an operator, and not necessarily slow
 
 	// These are for SLOWLOG. Command has the first words of a Redis command, and is never logged.
-	// Allowed is the table's access.Table.Allowed. ID is At in microseconds, made unique.
-	Command []string
-	Allowed []string
-	ID      int64
+	// Allowed and Original are those of its access.Table. ID is At in microseconds, made unique.
+	Command  []string
+	Allowed  []string
+	Original string
+	ID       int64
 }
 
 const (

@@ -8,16 +8,17 @@ type SlowCommand struct {
 	ID    int64    `thrift:"1"`
 	Nanos int64    `thrift:"2"`
 	Words []string `thrift:"3"`
-	// Table and Allowed form the access.Table that decides who may see the entry.
-	Table   string   `thrift:"4"`
-	Allowed []string `thrift:"5,opt"`
+	// Table, Allowed and Original form the access.Table that decides who may see the entry.
+	Table    string   `thrift:"4"`
+	Allowed  []string `thrift:"5,opt"`
+	Original string   `thrift:"6,opt"`
 }
 
 func slowCommands(log *slowlog.Log) (found []SlowCommand) {
 	entries, _ := log.Newest(slowlog.Kept)
 	for i := range entries {
 		if e := &entries[i]; len(e.Command) > 0 && !e.Traced {
-			found = append(found, SlowCommand{ID: e.ID, Nanos: e.Total, Words: e.Command, Table: e.Table, Allowed: e.Allowed})
+			found = append(found, SlowCommand{ID: e.ID, Nanos: e.Total, Words: e.Command, Table: e.Table, Allowed: e.Allowed, Original: e.Original})
 		}
 	}
 	return found

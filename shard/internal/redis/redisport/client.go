@@ -299,7 +299,7 @@ func (r *Client) Configure(table, key, value string, done func(error)) {
 			return err
 		}
 		i := slices.IndexFunc(apps, func(app proto.AppInfo) bool { return app.AppName == table })
-		if i < 0 || !r.auth.Guard.May(who, proto.CodeCMUpdateAppEnv.Need(), access.TableOf(table, apps[i].Envs)) {
+		if i < 0 || !r.auth.Guard.May(who, proto.CodeCMUpdateAppEnv.Need(), access.TableOf(&apps[i])) {
 			return errConfigDenied
 		}
 		return client.UpdateAppEnvs(ctx, table, map[string]string{key: value})

@@ -65,8 +65,9 @@ type Response struct {
 	// Flush says that any key of the partition may have changed.
 	Flush bool           `thrift:"2"`
 	Keys  []Invalidation `thrift:"3,opt"`
-	// Allowed is the table's access.Table.Allowed.
-	Allowed []string `thrift:"4,opt"`
+	// Allowed and Original are those of the table's access.Table.
+	Allowed  []string `thrift:"4,opt"`
+	Original string   `thrift:"5,opt"`
 }
 
 // Invalidation reports that a key has changed or expired, or is no longer tracked.

@@ -1,6 +1,9 @@
 package tracking
 
-import "pegasus/shard/internal/limits/membudget"
+import (
+	"pegasus/netcore/access"
+	"pegasus/shard/internal/limits/membudget"
+)
 
 // maxQueuedBytes bounds the invalidations that wait for a poll. A flush replaces more.
 const maxQueuedBytes = 4 << 20
@@ -43,8 +46,8 @@ func (s *session) flushAll() {
 func (s *session) hasNews() bool { return s.flush || len(s.queue) > 0 }
 
 // answer answers the parked poll with the queue.
-func (s *session) answer(allowed []string) {
-	poll, r := s.poll, &Response{Session: s.id, Flush: s.flush, Keys: s.queue, Allowed: allowed}
+func (s *session) answer(acl *access.Table) {
+	poll, r := s.poll, &Response{Session: s.id, Flush: s.flush, Keys: s.queue, Allowed: acl.Allowed, Original: acl.Original}
 	s.poll, s.queue, s.flush = nil, nil, false
 	s.afterAnswer, s.afterQueue = s.afterQueue, nil
 	s.answered++

@@ -328,7 +328,7 @@ func (s *subscription) deliver(answer *Response) {
 		}
 		return
 	}
-	acl := access.Table{Name: s.table.Name, Allowed: answer.Allowed}
+	acl := access.Table{Name: s.table.Name, Allowed: answer.Allowed, Original: answer.Original}
 	var broadcast []*Invalidation
 	for i := range answer.Keys {
 		v := &answer.Keys[i]

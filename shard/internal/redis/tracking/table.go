@@ -76,7 +76,7 @@ func (t *Table) Serve(r *Request, now int64, reply func(*Response)) {
 	case r.Operation == Poll && r.Received == s.answered && s.poll == nil:
 		s.poll, s.polledAt = reply, now
 		if s.acknowledged(); s.hasNews() {
-			s.answer(t.acl.Allowed)
+			s.answer(t.acl)
 		}
 	default:
 		t.end(s)
@@ -253,7 +253,7 @@ func (t *Table) AfterDelivery(subscription int64, fn func()) {
 func (t *Table) Deliver() {
 	for i, s := range t.ready {
 		if s.listed, t.ready[i] = false, nil; s.poll != nil && s.hasNews() {
-			s.answer(t.acl.Allowed)
+			s.answer(t.acl)
 		}
 	}
 	t.ready = t.ready[:0]
@@ -282,7 +282,7 @@ func (t *Table) Sweep(now, nowMillis int64, leased bool) {
 		case waited >= int64(lease):
 			t.end(s)
 		case waited >= int64(Hold) && s.poll != nil && leased:
-			s.answer(t.acl.Allowed)
+			s.answer(t.acl)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type TableACL struct {
 
 // Describe updates the table's name and access list.
 func (p *TableACL) Describe(app *proto.AppInfo) {
-	p.Table = access.TableOf(app.AppName, app.Envs)
+	p.Table = access.TableOf(app)
 	p.memory.Reset()
 }
 
@@ -41,7 +41,7 @@ func (p *TableACL) Allows(g *access.Guard, who *access.Principal, req *proto.Req
 	switch {
 	case have&need.Right == 0 && req.Code == proto.CodeDuplicate:
 		t := tables[req.GPID.App]
-		return rules.AdmitsCluster(who, p.Table.Name, t.Shared || len(t.Duplications) > 0)
+		return rules.AdmitsCluster(who, p.Table.GrantName(), t.Shared || len(t.Duplications) > 0)
 	case have&need.Right == 0:
 		return false
 	case have&proto.RightRead != 0:
