@@ -2,10 +2,13 @@ package serversim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
 )
 
 // startRecords adds a Go client of the native operations. Each round has hash keys of its own, so it
@@ -33,6 +36,13 @@ func (n *native) useRecords(hash, other []byte) {
 		do   func(context.Context) (result, error)
 	}{
 		{"MultiSet", nil, func(ctx context.Context) (result, error) { return nil, t.MultiSet(ctx, hash, sortKeys, values) }},
+		{"an internal command", true, func(ctx context.Context) (result, error) {
+			_, err := t.Exec(ctx, proto.CodeRedisWrite, proto.KeyHash(nil), redis.ReapArgs(0))
+			if errors.Is(err, proto.ErrACLDeny) {
+				return true, nil
+			}
+			return false, err
+		}},
 		{"Incr", int64(5), func(ctx context.Context) (result, error) { return t.Incr(ctx, hash, counter, 5) }},
 		{"CheckAndSet", true, func(ctx context.Context) (result, error) {
 			r, err := t.CheckAndSet(ctx, hash, counter, clientlib.CheckTypeBytesEqual, []byte("5"), counter, []byte("6"), nil)
