@@ -97,7 +97,7 @@ var arrows = map[string][]string{
 	"shard/internal/request/session": {"shard/internal/limits/fairshare", "netcore/largebuf",
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
-	"shard/internal/request/auth":          {"engine/transaction", "engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
+	"shard/internal/request/auth":          {"engine", "engine/rrdb", "engine/transaction", "engine/redis", "engine/redis/keystore", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
 	"shard/internal/limits/fairshare":      {"netcore/ring"},
 	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
@@ -186,7 +186,7 @@ var arrows = map[string][]string{
 		"clientlib/shelltest", "consensus", "consensus/mutlog", "engine", "engine/mem", "engine/rocks", "engine/rrdb", "engine/redis/keystore", "netcore/...",
 	},
 	"clientlib/e2e/internal/simulated": {"clientlib/...", "conf/onebox", "conf/testcluster", "metasvc", "shard", "shard/sim/simcluster", "netcore/proto", "netcore/testenv/..."},
-	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis/keystore", "netcore/..."},
+	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis", "engine/redis/keystore", "netcore/..."},
 	"shard/sim/txnsim":                 {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",

@@ -3,11 +3,10 @@ package redisserver
 import (
 	"strings"
 
-	"pegasus/netcore/access/audit"
 	"pegasus/netcore/resp"
 )
 
-// auditor is a Host that keeps an audit log.
+// auditor is a Host that keeps an audit log. The outcomes are those of package audit.
 type auditor interface {
 	Audit(command, table, outcome string)
 }
@@ -20,7 +19,7 @@ func (c *Conn) refuse(cmd *command, v verdict) []byte {
 	if audits && v.denies() {
 		action, targets := c.auditedAs(cmd)
 		for _, target := range targets {
-			a.Audit(action, target, audit.Refused)
+			a.Audit(action, target, "refused")
 		}
 	}
 	var w resp.Writer
