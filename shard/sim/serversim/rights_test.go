@@ -300,6 +300,19 @@ func TestMergeIsAuthorizedByTheNameOfTheOriginal(t *testing.T) {
 		wantDenied("a read of the recalled table", read(neighbour, "shop_merged"))
 		wantDenied("a rename of the recalled table", s.shell("ann", "rename", "shop_merged", "shop_mine"))
 
+		_, err = neighbour.CreateTable(ctx, clientlib.TableSpec{Name: "shop_own", Partitions: 1})
+		testenv.Must(t, err)
+		for user, table := range map[string]string{"owner": "shop", "ann": "shop_own"} {
+			subscriber := s.redis(0, user)
+			subscriber("select " + table)
+			subscriber("subscribe " + user)
+		}
+		publisher := s.redis(0, "owner")
+		got := []string{publisher("select shop_merged"), publisher("publish owner m"), publisher("publish ann m")}
+		if !slices.Equal(got, []string{"OK", "1", "0"}) {
+			t.Errorf("the receivers of messages in the recalled table: %q", got)
+		}
+
 		testenv.Must(t, owner.DropTable(ctx, "shop_merged"))
 		_, err = neighbour.CreateTable(ctx, clientlib.TableSpec{Name: "shop_merged", Partitions: 1})
 		testenv.Must(t, err)

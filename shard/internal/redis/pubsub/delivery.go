@@ -33,7 +33,8 @@ type delivery struct {
 
 func newDelivery(h *Hub, r *Request, result *Result) *delivery {
 	result.Counts = make([]int64, len(r.Events))
-	return &delivery{table: access.Table{Name: r.Table, Allowed: r.Allowed}, db: h.Databases.number(r.Table, r.Numbered), events: r.Events}
+	table := access.Table{Name: r.Table, Allowed: r.Allowed, Original: r.Original}
+	return &delivery{table: table, db: h.Databases.number(r.Table, r.Numbered), events: r.Events}
 }
 
 func (d *delivery) advance(h *Hub, result *Result, steps *int) progress {

@@ -45,6 +45,8 @@ type Request struct {
 	// Inquiry asks the loops about other matters than subscriptions, so no hub gets it. Its Table
 	// is Inquiries.
 	Inquiry *inspect.Query `thrift:"21,opt"`
+	// Original is the table's access.Table.Original.
+	Original string `thrift:"22,opt"`
 }
 
 // size estimates the memory of a request.

@@ -89,7 +89,9 @@ func (b *Events) Send() {
 	if len(sent.held) > 0 {
 		done = sent.release
 	}
-	b.Broker.cluster.Broadcast(&pubsub.Request{Table: b.Table.Name, Numbered: b.Numbered, App: b.App, Allowed: b.Table.Allowed, Events: sent.events}, done)
+	b.Broker.cluster.Broadcast(&pubsub.Request{
+		Table: b.Table.Name, Numbered: b.Numbered, App: b.App, Allowed: b.Table.Allowed, Original: b.Table.Original, Events: sent.events,
+	}, done)
 }
 
 // AfterEvents calls done once the events that this loop has sent for a table have been delivered.
