@@ -43,7 +43,7 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 			return
 		}
 		w.Array(len(all))
-		for i := range all {
+		for i := 0; i < len(all) && !w.Refused(); i++ {
 			commandInfo(all[i], w)
 		}
 	case "COUNT":
@@ -82,11 +82,31 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-// commandInfo writes the ten fields of COMMAND INFO.
-func commandInfo(d *redis.Command, w *resp.Writer) {
-	if w.Refused() {
-		return
+// encodedInfos has the COMMAND INFO of each command by its ID, in RESP2 and RESP3. Any client may ask
+// for them thousands of times at once, and encoding each anew would stall the loop.
+var encodedInfos = sync.OnceValue(func() [][2][]byte {
+	all := make([][2][]byte, len(redis.Commands()))
+	for _, d := range describedCommands() {
+		for i, v3 := range []bool{false, true} {
+			w := resp.Writer{V3: v3}
+			encodeInfo(d, &w)
+			all[d.ID][i] = w.B
+		}
 	}
+	return all
+})
+
+func commandInfo(d *redis.Command, w *resp.Writer) {
+	encoded := &encodedInfos()[d.ID]
+	if w.V3 {
+		w.Append(encoded[1])
+	} else {
+		w.Append(encoded[0])
+	}
+}
+
+// encodeInfo writes the ten fields of COMMAND INFO.
+func encodeInfo(d *redis.Command, w *resp.Writer) {
 	w.Array(10)
 	w.Text(d.Name)
 	w.Int(int64(d.Arity))
