@@ -52,6 +52,7 @@ func TestInspectorFindsGuardedCommandsInEveryEncoding(t *testing.T) {
 		crossTag.CrossTag = true
 		for form, req := range map[string]*proto.RedisRequest{
 			"alone":              request(t, false, line),
+			"in upper case":      request(t, false, strings.ToUpper(line)),
 			"transaction":        request(t, true, Watched+" k digest", "set k v", line, line),
 			"across hash tags":   crossTag,
 			"inline":             {Commands: []byte(line + "\r\n")},

@@ -108,6 +108,9 @@ func (in *Inspector) NeedsRead(args []byte) (needs bool) {
 // Guarded returns the distinct commands of a REDIS_WRITE for which a primary must ask Refusal. Every
 // write passes here, so it allocates nothing if there are none.
 func (in *Inspector) Guarded(args []byte) (found []*Command) {
+	if surelyUnguarded(proto.SoleCommand(args)) {
+		return nil
+	}
 	var req proto.RedisRequest
 	if req.DecodeArgs(args) != nil {
 		return nil // it will not be evaluated
@@ -122,6 +125,22 @@ func (in *Inspector) Guarded(args []byte) (found []*Command) {
 		}
 	})
 	return found
+}
+
+// guardedInitials has, by the length of a name, a bit for the first letter of each guarded command.
+var guardedInitials [10]uint32
+
+func initialBit(letter byte) uint32 { return 1 << (letter % 32) } // the same for both cases
+
+// surelyUnguarded recognizes most commands without a guard by their first bytes: an array of up to 9
+// words, whose name has up to 9 bytes.
+func surelyUnguarded(b []byte) bool {
+	const nameAt = len("*3\r\n$3\r\n")
+	if len(b) <= nameAt || b[0] != '*' || b[1] < '1' || b[1] > '9' || string(b[2:5]) != "\r\n$" || string(b[6:8]) != "\r\n" {
+		return false
+	}
+	length := int(b[5] - '0')
+	return length < len(guardedInitials) && guardedInitials[length]&initialBit(b[nameAt]) == 0
 }
 
 // each visits commands as an evaluation parses them, with nil for an unknown or empty one. It

@@ -215,6 +215,9 @@ func register(list []Command) {
 		c.ID, c.Points = len(commands), cmp.Or(c.Points, defaultPointRule(c))
 		commands[c.Name] = c
 		addShortName(c)
+		if c.Has(guards) && len(c.Name) < len(guardedInitials) {
+			guardedInitials[len(c.Name)] |= initialBit(c.Name[0])
+		}
 	}
 	table = append(table, list...)
 	slices.SortStableFunc(table, func(a, b Command) int {

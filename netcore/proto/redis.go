@@ -1,5 +1,7 @@
 package proto
 
+import "encoding/binary"
+
 // RedisRequest is the argument of REDIS_READ and REDIS_WRITE: Redis commands on the records of one
 // hash key. The result has the format of GET, with the replies for the client as its value.
 type RedisRequest struct {
@@ -70,6 +72,37 @@ var crossTagPrefix = string(appendI32Field(beginArgs(nil), 13, 1))
 // IsCrossTag reports whether AppendArgs has encoded a request with CrossTag, without decoding it.
 func IsCrossTag(args []byte) bool {
 	return len(args) >= len(crossTagPrefix) && string(args[:len(crossTagPrefix)]) == crossTagPrefix
+}
+
+// SoleCommand returns the Commands of a request in the most common encoding, at a fraction of the
+// cost of DecodeArgs: it has no other fields than HashKey, V3 and Connection. Otherwise it returns nil.
+func SoleCommand(args []byte) []byte {
+	const toHashKey, toCommands, v3, connection = "\x0c\x00\x01\x0c\x00\x01", "\x0c\x00\x02", "\x08\x00\x04", "\x0a\x00\x06"
+	_, rest := cutBlobAfter(args, toHashKey)
+	commands, rest := cutBlobAfter(rest, toCommands)
+	if len(rest) > len(v3)+4 && string(rest[:len(v3)]) == v3 {
+		rest = rest[len(v3)+4:]
+	}
+	if len(rest) > len(connection)+8 && string(rest[:len(connection)]) == connection {
+		rest = rest[len(connection)+8:]
+	}
+	if string(rest) != "\x00\x00" {
+		return nil
+	}
+	return commands
+}
+
+// cutBlobAfter returns the blob that follows a prefix and the bytes after it, or nil twice.
+func cutBlobAfter(b []byte, prefix string) (blob, rest []byte) {
+	start := len(prefix) + 4
+	if len(b) < start || string(b[:len(prefix)]) != prefix {
+		return nil, nil
+	}
+	n := binary.BigEndian.Uint32(b[len(prefix):])
+	if uint64(n) > uint64(len(b)-start) {
+		return nil, nil
+	}
+	return b[start : start+int(n)], b[start+int(n):]
 }
 
 // AppendArgs appends the argument of a request.
