@@ -13,25 +13,28 @@ type Writer struct {
 	limit
 }
 
-func (w *Writer) head(kind byte, n int64) {
+func (w *Writer) head(kind byte, n int64) { w.B = appendHead(w.B, kind, n) }
+
+func appendHead(dst []byte, kind byte, n int64) []byte {
 	switch {
 	case n >= 0 && n < 10:
-		w.B = append(w.B, kind, '0'+byte(n), '\r', '\n')
+		return append(dst, kind, '0'+byte(n), '\r', '\n')
 	case n >= 10 && n < 100:
-		w.B = append(w.B, kind, '0'+byte(n/10), '0'+byte(n%10), '\r', '\n')
-	default:
-		w.B = append(strconv.AppendInt(append(w.B, kind), n, 10), '\r', '\n')
+		return append(dst, kind, '0'+byte(n/10), '0'+byte(n%10), '\r', '\n')
 	}
+	return append(strconv.AppendInt(append(dst, kind), n, 10), '\r', '\n')
+}
+
+// AppendBulk is Writer.Bulk for a string whose memory is counted already.
+func AppendBulk(dst, s []byte) []byte {
+	return append(append(appendHead(dst, '$', int64(len(s))), s...), '\r', '\n')
 }
 
 // Bulk appends a string of any bytes.
 func (w *Writer) Bulk(s []byte) {
-	if !w.fits(len(s)) {
-		return
+	if w.fits(len(s)) {
+		w.B = AppendBulk(w.B, s)
 	}
-	w.head('$', int64(len(s)))
-	w.B = append(w.B, s...)
-	w.B = append(w.B, '\r', '\n')
 }
 
 // Text is Bulk for a string.

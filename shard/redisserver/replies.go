@@ -236,16 +236,14 @@ func (q *replyQueue) encodeString(number uint64, part int, value []byte) []byte 
 		}
 		return fmt.Appendf(nil, "$%d\r\n", len(value))
 	case number == q.first && a.split == redis.Whole && !a.muted:
-		w := resp.Writer{B: q.out(len(value) + bulkFraming)}
-		w.Bulk(value)
-		q.host.SetOut(w.B)
+		q.host.SetOut(resp.AppendBulk(q.out(len(value)+bulkFraming), value))
 		return nil
 	}
-	w := resp.Writer{B: q.bulk[:0]}
-	if w.Bulk(value); cap(w.B) <= earlyBytes {
-		q.bulk = w.B
+	encoded := resp.AppendBulk(q.bulk[:0], value)
+	if cap(encoded) <= earlyBytes {
+		q.bulk = encoded
 	}
-	return w.B
+	return encoded
 }
 
 // flush sends the replies that are ready, in order. It reports whether the next one is a timeout

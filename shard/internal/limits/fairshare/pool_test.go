@@ -25,7 +25,7 @@ func TestPoolLeavesRoomForEachFurtherTable(t *testing.T) {
 	p.Add(0, -4700)
 	p.Add(1, -1200)
 	p.Add(2, -300)
-	if p.Used() != 0 || len(p.tables) != 0 {
+	if p.Used() != 0 || len(p.others) != 0 {
 		t.Errorf("left: %+v", p)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -18,6 +19,8 @@ type call struct {
 	prefix []byte         // precedes the arguments
 	target *link          // of the server that it is for
 	via    *link          // the link that it was sent on, if that is not target
+	// counted and countedVia are the pools of target and via that count it, or nil.
+	counted, countedVia *fairshare.Pool
 	// background marks a request that may stay unanswered for long. It does not count as load.
 	background bool
 	// forwarded marks the detour of another server, which takes no further detour.
@@ -92,9 +95,11 @@ func (c *call) finish(result []byte, code proto.ErrCode) {
 }
 
 func (c *call) uncount() {
-	c.target.count(c, -1)
-	if c.via != nil {
-		c.via.count(c, -1)
+	if c.counted != nil {
+		c.counted.Add(c.gpid.App, -1)
+	}
+	if c.countedVia != nil {
+		c.countedVia.Add(c.gpid.App, -1)
 	}
 }
 

@@ -53,11 +53,15 @@ func (l *link) pool(code proto.Code) *fairshare.Pool {
 	return &l.reads
 }
 
-// count adds to the link's unanswered requests if a call is load.
-func (l *link) count(c *call, by int) {
-	if !c.background && c.To.Code != proto.CodeClearScanner { // which has no answer
-		l.pool(c.To.Code).Add(c.gpid.App, by)
+// count adds a call to the link's unanswered requests, and returns their pool. It returns nil for a
+// call that is no load.
+func (l *link) count(c *call) *fairshare.Pool {
+	if c.background || c.To.Code == proto.CodeClearScanner { // which has no answer
+		return nil
 	}
+	pool := l.pool(c.To.Code)
+	pool.Add(c.gpid.App, 1)
+	return pool
 }
 
 // submit sends a request, queues it behind earlier ones, or rejects it as not executed.
@@ -69,7 +73,7 @@ func (l *link) submit(c *call, req *proto.Request) {
 	}
 	c.target, c.gpid, c.began, c.until, l.used = l, req.GPID, now, now+int64(wait), now
 	l.relays.startWatching()
-	l.count(c, 1)
+	c.counted = l.count(c)
 	if req.Code.IsWrite() {
 		l.verifyIfIdle(now)
 	}
@@ -161,7 +165,7 @@ func (l *link) send(c *call, req *proto.Request) {
 	}
 	if c.target != l {
 		c.via, l.used = l, c.began
-		l.count(c, 1)
+		c.countedVia = l.count(c)
 	}
 	if c.via != nil && !c.background {
 		c.target.detour.pending++

@@ -19,9 +19,11 @@ type flow struct {
 	promised      int // expected bytes of the replies in flight
 	held          bool
 	heldAt        int64
-	// stalled counts the requests in flight that are left out of the estimate; see discountStalled.
-	stalled struct{ reads, writes int }
+	stalled       stalled
 }
+
+// stalled counts the requests in flight that are left out of the estimate; see discountStalled.
+type stalled struct{ reads, writes int }
 
 // replySize is the expected size of a reply in bytes: the largest recent size.
 type replySize int
@@ -68,9 +70,14 @@ func (r *Replies) promise(st *State, reads, writes int) {
 // crowded reports whether a multiple of a session's replies exceeds its limits. A session with no
 // request in flight and no unsent output is never crowded, so it always makes progress.
 func (r *Replies) crowded(s *loop.Session, st *State, times int) bool {
-	f := &st.flow
-	f.stalled.reads, f.stalled.writes = min(f.stalled.reads, st.Load()), min(f.stalled.writes, st.writes)
-	reads, writes := st.Load()-f.stalled.reads, st.writes-f.stalled.writes
+	f, reads, writes := &st.flow, st.Load(), st.writes
+	if f.stalled != (stalled{}) {
+		f.stalled = stalled{min(f.stalled.reads, reads), min(f.stalled.writes, writes)}
+		if st.unsent(s) > r.MaxOutbound/flowPart {
+			f.stalled = stalled{}
+		}
+		reads, writes = reads-f.stalled.reads, writes-f.stalled.writes
+	}
 	r.promise(st, reads, writes)
 	if f.reads.full(times*reads, r.MaxOutbound) || f.writes.full(times*writes, r.MaxOutbound) {
 		return true
@@ -106,22 +113,23 @@ func (r *Replies) Waits(s *loop.Session, st *State) bool {
 // discountStalled keeps the connection of a relay from waiting for requests that wait themselves,
 // for a lock or a throttle. It carries the requests of all tables, and the releases of those locks.
 // They count again as soon as output backs up.
-func (r *Replies) discountStalled(s *loop.Session, st *State) {
-	switch f := &st.flow; {
-	case st.unsent(s) > r.MaxOutbound/flowPart:
-		f.stalled.reads, f.stalled.writes = 0, 0
-	case f.held && r.Clock()-f.heldAt >= int64(maxRelayPause):
-		f.stalled.reads, f.stalled.writes = st.Load(), st.writes
+func (r *Replies) discountStalled(st *State) {
+	f := &st.flow
+	if r.Clock()-f.heldAt >= int64(maxRelayPause) {
+		f.stalled = stalled{st.Load(), st.writes}
 		f.reads, f.writes = f.reads/2, f.writes/2 // more such requests may follow in the input
 	}
 }
 
 // resume resumes a paused session once half of its room is free.
 func (r *Replies) resume(s *loop.Session, st *State) {
-	if st.Relays {
-		r.discountStalled(s, st)
+	if !st.flow.held {
+		return
 	}
-	if st.flow.held && !r.crowded(s, st, 2) {
+	if st.Relays && st.unsent(s) <= r.MaxOutbound/flowPart {
+		r.discountStalled(st)
+	}
+	if !r.crowded(s, st, 2) {
 		st.flow.held = false
 		s.Release()
 	}
