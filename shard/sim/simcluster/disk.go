@@ -21,8 +21,9 @@ import (
 	"pegasus/shard/internal/storage/datadir"
 )
 
-// diskSize is small, because a server allocates a twentieth of it as its reserve.
-const diskSize = 2 << 20
+// diskSize is small, because a server allocates a twentieth of it as its reserve. The checkpoint of
+// the largest replica must fit.
+const diskSize = 8 << 20
 
 // DiskTags name the data directories of a replica server.
 var DiskTags = []string{"data", "second"}
