@@ -74,6 +74,24 @@ func TestConfigSetFollowsAMerge(t *testing.T) {
 	neverGetsDuringAMerge(t, false, "NOT_FOUND", "config", "set", "notify-keyspace-events", "Ex")
 }
 
+func TestFunctionIsFoundAfterALayoutChange(t *testing.T) {
+	inTable(t, false, func(t *testing.T, c *simcluster.Cluster) {
+		setLayout := func(layout string) {
+			_, err := c.Shell(t.Context(), "set_layout", "temp", layout, "--yes")
+			testenv.Must(t, err)
+		}
+		setLayout(proto.LayoutSingle)
+		conn, err := c.DialRedis(c.Replicas[0].RedisAddress())
+		testenv.Must(t, err)
+		defer conn.Close()
+		loaded, err := conn.Do("function", "load", "#!lua name=l\nredis.register_function('f', function(k) return redis.call('incr', k[1]) end)")
+		if string(loaded.Text) != "l" {
+			t.Fatalf("got %q, %v", loaded.Text, err)
+		}
+		neverGets(t, c, "TIMEOUT", func() { setLayout(proto.LayoutSpread) }, "fcall", "f", "1", "k")
+	})
+}
+
 func TestMergedTableIsNoCopyAfterARestart(t *testing.T) {
 	inTable(t, false, func(t *testing.T, c *simcluster.Cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
