@@ -16,9 +16,9 @@ type Usage struct {
 	// Backpressure is set if clients are slowed down as the memory fills, so that it can be
 	// exhausted without a refusal.
 	Backpressure bool
-	// Owner describes the table or user that holds the most, or is "".
-	Owner     string
-	OwnerHeld int64
+	// HeaviestOwner, unless nil, describes the table or user that holds the most, or returns "".
+	// It is called only for a problem.
+	HeaviestOwner func() (owner string, bytes int64)
 }
 
 // short reports whether clients are held up. With little memory in use, requests only wait for the
@@ -56,8 +56,12 @@ func (w *Memory) Observe(usage []Usage) (list []proto.Problem) {
 
 func (u *Usage) describe(refusedPerSec float64) proto.Problem {
 	detail := fmt.Sprintf("%d of %d MiB in use, %d requests waiting, %.1f refused per second", u.Held>>20, u.Limit>>20, u.Waiting, refusedPerSec)
-	if u.Owner != "" {
-		detail += fmt.Sprintf("; the most, %d MiB, by %s", u.OwnerHeld>>20, u.Owner)
+	owner, bytes := "", int64(0)
+	if u.HeaviestOwner != nil {
+		owner, bytes = u.HeaviestOwner()
+	}
+	if owner != "" {
+		detail += fmt.Sprintf("; the most, %d MiB, by %s", bytes>>20, owner)
 	}
 	return problem.MemoryExhausted.New(u.Kind, detail)
 }

@@ -152,9 +152,7 @@ func (p *Pressure) observe(snapshots []*Snapshot, budget *membudget.Budget, logg
 	for k := range membudget.Kinds {
 		u := budget.Usage(k)
 		usage[k] = overload.Usage{Kind: k.String(), Held: u.Held, Limit: u.Limit, Waiting: u.Waiting, Refused: u.Refused}
-		if u.Refused > 0 || k == membudget.Replies {
-			usage[k].Owner, usage[k].OwnerHeld = heaviestOwner(snapshots, budget, k)
-		}
+		usage[k].HeaviestOwner = func() (string, int64) { return heaviestOwner(snapshots, budget, k) }
 	}
 	usage[membudget.Replies].Backpressure = true
 	problems = append(problems, p.memory.Observe(usage[:])...)
