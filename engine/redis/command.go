@@ -98,8 +98,8 @@ func (w *Work) transaction(commands []byte) {
 }
 
 // run evaluates one command and appends its reply to Out, unless the evaluation stops. Commands may
-// call it for public commands: an internal one would escape Inspector.Guarded. It repeats the checks
-// of the Redis port, because native clients can send these requests too.
+// call it for public commands: an internal one would escape Inspector.Guarded. It repeats the
+// checks of the Redis port, because native clients can send these requests too.
 func (w *Work) run(words [][]byte) {
 	if !w.Spend(commandCost(words)) {
 		return

@@ -92,8 +92,8 @@ func (w *Work) Native(size int, fn func() (keep bool)) (limited bool) {
 	return limited
 }
 
-// NativeRoom returns the memory for the records that a function of Native reads. It is released when
-// that function returns.
+// NativeRoom returns the memory for the records that a function of Native reads. It is released
+// when that function returns.
 func (w *Work) NativeRoom() rrdb.Room {
 	w.memory.newClaim = w.Env.NewClaim
 	return &w.memory

@@ -10,9 +10,9 @@ import (
 
 // NeedsRead reports whether a command needs the read permission, apart from the write permission
 // that Command.Write asks for. A command does unless its entry says that neither its reply nor its
-// choice of elements to remove depends on stored values: a comparison reveals them by bisection. The
-// type, length and expiry of a key, the IDs of stream entries, and whether a named key, field or
-// member exists do not count as values.
+// choice of elements to remove depends on stored values: a comparison reveals them by bisection.
+// The type, length and expiry of a key, the IDs of stream entries, and whether a named key, field
+// or member exists do not count as values.
 func (c *Command) NeedsRead(words [][]byte) bool {
 	if !c.writeOnly || c.ReadsWith.find == nil {
 		return !c.writeOnly
@@ -105,8 +105,8 @@ func (in *Inspector) NeedsRead(args []byte) (needs bool) {
 	return needs || !parsed
 }
 
-// Guarded returns the distinct commands of a REDIS_WRITE for which a primary must ask Refusal. Every
-// write passes here, so it allocates nothing if there are none.
+// Guarded returns the distinct commands of a REDIS_WRITE for which a primary must ask Refusal.
+// Every write passes here, so it allocates nothing if there are none.
 func (in *Inspector) Guarded(args []byte) (found []*Command) {
 	if surelyUnguarded(proto.SoleCommand(args)) {
 		return nil
@@ -132,8 +132,8 @@ var guardedInitials [10]uint32
 
 func initialBit(letter byte) uint32 { return 1 << (letter % 32) } // the same for both cases
 
-// surelyUnguarded recognizes most commands without a guard by their first bytes: an array of up to 9
-// words, whose name has up to 9 bytes.
+// surelyUnguarded recognizes most commands without a guard by their first bytes: an array of up to
+// 9 words, whose name has up to 9 bytes.
 func surelyUnguarded(b []byte) bool {
 	const nameAt = len("*3\r\n$3\r\n")
 	if len(b) <= nameAt || b[0] != '*' || b[1] < '1' || b[1] > '9' || string(b[2:5]) != "\r\n$" || string(b[6:8]) != "\r\n" {

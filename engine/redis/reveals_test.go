@@ -16,9 +16,9 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// twins fill two stores that a user without the read permission must not be able to tell apart. They
-// have the same keys, lengths, expiries and stream IDs, and the same fields and members as far as the
-// generated commands name them. All values differ.
+// twins fill two stores that a user without the read permission must not be able to tell apart.
+// They have the same keys, lengths, expiries and stream IDs, and the same fields and members as far
+// as the generated commands name them. All values differ.
 var twins = [2]string{
 	`set @s 10 exat 4000000000; hset @h f 1 hidden 1; sadd @e m hidden; rpush @l a b; pfadd @p a
 	zadd @z 1 a 2 b 3 0hidden; geoadd @g 10 20 a 11 21 b; xadd @x 1-1 f v; xadd @x 2-1 f v`,

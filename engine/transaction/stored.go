@@ -15,8 +15,8 @@ import (
 type Stored struct {
 	Tx     *keystore.Tx
 	Copies *keystore.RawCopies
-	// Room is asked for the memory of the records that are read. NoRoom says that it had none, which
-	// makes the evaluation invalid.
+	// Room is asked for the memory of the records that are read. NoRoom says that it had none,
+	// which makes the evaluation invalid.
 	Room   rrdb.Room
 	NoRoom bool
 

@@ -41,7 +41,8 @@ func (s *State) AccessTo(name string) access.Table {
 	return access.Table{Name: name}
 }
 
-// AccessToNew is AccessTo for a table that is to be created. The leader verifies the mark of a copy.
+// AccessToNew is AccessTo for a table that is to be created. The leader verifies the mark of a
+// copy.
 func (s *State) AccessToNew(r *proto.CreateAppRequest) access.Table {
 	t := s.AccessTo(r.AppName)
 	original, ok := strings.CutSuffix(r.AppName, proto.CopyName(""))

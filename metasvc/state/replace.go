@@ -157,8 +157,8 @@ func (c *ReplaceApp) exchange(s *State, table, replacement *App, d *Delta) {
 	c.drop(s, table, d)
 }
 
-// keepOriginal marks a copy or a replaced table that is about to be recalled under its derived name,
-// because the recall removes the settings by which it is recognized.
+// keepOriginal marks a copy or a replaced table that is about to be recalled under its derived
+// name, because the recall removes the settings by which it is recognized.
 func (s *State) keepOriginal(a *App, name string) {
 	original := s.AccessToID(a.Info.AppID).Original
 	if original != "" && name == a.Info.AppName && s.ClusterVersion() >= clusterversion.RecalledOriginals {

@@ -75,7 +75,8 @@ func IsCrossTag(args []byte) bool {
 }
 
 // SoleCommand returns the Commands of a request in the most common encoding, at a fraction of the
-// cost of DecodeArgs: it has no other fields than HashKey, V3 and Connection. Otherwise it returns nil.
+// cost of DecodeArgs: it has no other fields than HashKey, V3 and Connection. Otherwise it returns
+// nil.
 func SoleCommand(args []byte) []byte {
 	const toHashKey, toCommands, v3, connection = "\x0c\x00\x01\x0c\x00\x01", "\x0c\x00\x02", "\x08\x00\x04", "\x0a\x00\x06"
 	_, rest := cutBlobAfter(args, toHashKey)

@@ -185,8 +185,8 @@ func copyStaysInDatabase(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// maxName bounds each text that an idle connection keeps: the names of its table, its client and its
-// library, and the library's version.
+// maxName bounds each text that an idle connection keeps: the names of its table, its client and
+// its library, and the library's version.
 const maxName = 1 << 10
 
 func client(c *Conn, words [][]byte, w *resp.Writer) {

@@ -82,8 +82,8 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-// encodedInfos has the COMMAND INFO of each command by its ID, in RESP2 and RESP3. Any client may ask
-// for them thousands of times at once, and encoding each anew would stall the loop.
+// encodedInfos has the COMMAND INFO of each command by its ID, in RESP2 and RESP3. Any client may
+// ask for them thousands of times at once, and encoding each anew would stall the loop.
 var encodedInfos = sync.OnceValue(func() [][2][]byte {
 	all := make([][2][]byte, len(redis.Commands()))
 	for _, d := range describedCommands() {

@@ -46,8 +46,8 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if call.layout == layout || call.index != nil { // geo tables have no layout
 		return true
 	}
-	// It was ordered among the earlier calls by other hash keys, so it waits for them. A lookup must
-	// not wait for the script that is suspended until its result.
+	// It was ordered among the earlier calls by other hash keys, so it waits for them. A lookup
+	// must not wait for the script that is suspended until its result.
 	oldest := l.list[l.next]
 	awaited := oldest.deferred && call.then != nil
 	if layout.Spread && call != oldest && !awaited && !planted(SpreadAllAtOnce) {

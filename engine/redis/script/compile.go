@@ -73,8 +73,8 @@ func Cached(source []byte, kind Kind) *Program {
 }
 
 // Compile compiles a source and caches the result. The error's text is that of Redis, without the
-// error code. reserve, unless nil, is first asked for the memory that compiling needs, and its error
-// is wrapped in the result.
+// error code. reserve, unless nil, is first asked for the memory that compiling needs, and its
+// error is wrapped in the result.
 func Compile(source []byte, kind Kind, reserve func(bytes int) error) (*Program, error) {
 	p, key := new(Program), programKey{string(source), kind}
 	compile := p.compileScript

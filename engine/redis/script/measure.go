@@ -9,7 +9,8 @@ import (
 // gopher-lua neither limits nor reports the memory of compiling, and its parser keeps every open
 // construct on a stack before the rewriter can see the depth. So the tokens are counted first.
 
-// Estimates of the bytes that compiling needs. With its garbage, it allocates at most twice as much.
+// Estimates of the bytes that compiling needs. With its garbage, it allocates at most twice as
+// much.
 const (
 	sourceBytes = 8 // for each byte
 	tokenBytes  = 320
@@ -18,15 +19,15 @@ const (
 )
 
 const (
-	// maxDepth limits the constructs that are open at one place. An operator counts 1, and a block or
-	// bracket blockDepth, so the limit lies beyond maxSyntaxDepth.
+	// maxDepth limits the constructs that are open at one place. An operator counts 1, and a block
+	// or bracket blockDepth, so the limit lies beyond maxSyntaxDepth.
 	maxDepth      = 10_000
 	blockDepth    = 8
 	tooManyLevels = "chunk has too many syntax levels"
 )
 
-// measureSource estimates the memory that compiling a source needs. tooDeep is the line at which the
-// source exceeds maxDepth, or 0. Syntax errors are left to the parser.
+// measureSource estimates the memory that compiling a source needs. tooDeep is the line at which
+// the source exceeds maxDepth, or 0. Syntax errors are left to the parser.
 func measureSource(source string) (bytes, tooDeep int) {
 	scanner, lexer := parse.NewScanner(strings.NewReader(source), ""), new(parse.Lexer)
 	var enclosing []int // operators, for each level around the current one

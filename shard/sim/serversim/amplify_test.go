@@ -40,7 +40,8 @@ const (
 	// unreserved is the largest buffer that needs no reservation: the first 4 MiB of an evaluation,
 	// and spare capacity.
 	unreserved = 8 << 20
-	// copiesOfReply bounds the bytes that are allocated for each reserved one, on the way to the client.
+	// copiesOfReply bounds the bytes that are allocated for each reserved one, on the way to the
+	// client.
 	copiesOfReply = 16
 	partitions    = 4
 )
@@ -109,8 +110,9 @@ func (a *memoryRig) awaitRest(kinds int) {
 	}))
 }
 
-// largeBuffers returns the bytes that each call stack has so far allocated in buffers above unreserved.
-// The memory profile samples every 512 KiB on average, so it misses one in ten million of those.
+// largeBuffers returns the bytes that each call stack has so far allocated in buffers above
+// unreserved. The memory profile samples every 512 KiB on average, so it misses one in ten million
+// of those.
 func largeBuffers() map[[32]uintptr]int64 {
 	runtime.GC() // publishes the profile
 	var records []runtime.MemProfileRecord
@@ -475,7 +477,8 @@ func TestNativeRequestsReserveWhatTheyAllocate(t *testing.T) {
 				})
 			}
 		}
-		// Of the transactions that increment each counter, only the two with memory have had an effect.
+		// Of the transactions that increment each counter, only the two with memory have had an
+		// effect.
 		table, err := a.cluster.Client.OpenTable(a.Context(), "temp")
 		testenv.Must(a, err)
 		for _, key := range []string{hashKey, elsewhere()} {

@@ -278,7 +278,8 @@ func (x *tenants) connect(goroutines int, step func(*simcluster.RedisConn) error
 	})
 }
 
-// longScript looks for fields one round trip at a time, so it is long although computing takes no time.
+// longScript looks for fields one round trip at a time, so it is long although computing takes no
+// time.
 const longScript = `for i = ARGV[1], 1, -1 do redis.call('hget', KEYS[2], string.format('z%04d', i)) end return 1`
 
 // storeHash makes a hash on the last server that is too large to be fetched at once.
@@ -288,7 +289,8 @@ func (x *tenants) storeHash(conn *simcluster.RedisConn, table string) (key strin
 	return key
 }
 
-// prepareQuietTable returns a function that uses every shared resource, and requires prompt success.
+// prepareQuietTable returns a function that uses every shared resource, and requires prompt
+// success.
 func (x *tenants) prepareQuietTable() (use func()) {
 	t, large := x.t, strings.Repeat("x", 100<<10)
 	var conns [3]*simcluster.RedisConn

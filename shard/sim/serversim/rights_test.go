@@ -25,7 +25,8 @@ import (
 	"pegasus/shard/sim/simcluster"
 )
 
-// site is a cluster whose database 0 is the table shop, and whose replica servers share an audit log.
+// site is a cluster whose database 0 is the table shop, and whose replica servers share an audit
+// log.
 type site struct {
 	*simcluster.Cluster
 	t         *testing.T

@@ -1,11 +1,12 @@
 // Package fairshare divides the resources of a server among their owners: the time of a loop and
 // its lanes (Ledger), workers (Workers), bounded queues (Pool) and memory (Owner). It counts each
-// table's time, queue delays and shed requests. The manual's page "Bounded resources" lists them all.
+// table's time, queue delays and shed requests. The manual's page "Bounded resources" lists them
+// all.
 //
-// Shares of time are equal, and not measured in requests, whose costs differ by a factor of a million.
-// No capacity is left idle: a table that is alone gets all of it. When a table sends expensive
-// requests beside another table, it is restricted: turns of the loop become short, and its
-// computations move to threads of lower priority. That costs some throughput, so cheap requests
+// Shares of time are equal, and not measured in requests, whose costs differ by a factor of a
+// million. No capacity is left idle: a table that is alone gets all of it. When a table sends
+// expensive requests beside another table, it is restricted: turns of the loop become short, and
+// its computations move to threads of lower priority. That costs some throughput, so cheap requests
 // never cause it.
 //
 // The package reads no clock and knows no requests. Times are nanoseconds on a monotonic clock.

@@ -175,8 +175,8 @@ func (s *Owners) Holdings(kind uint8) map[Name]int64 {
 	return holdings
 }
 
-// Heaviest returns the tenant that holds the most. A user whose memory is nearly all in one table is
-// named with that table.
+// Heaviest returns the tenant that holds the most. A user whose memory is nearly all in one table
+// is named with that table.
 func Heaviest(holdings map[Name]int64) (heaviest Name, bytes int64) {
 	for name, held := range holdings {
 		if name.Selected == "" && held > bytes {

@@ -1,8 +1,9 @@
 package fairshare
 
-// Fits is the rule for every resource that is held, and not used in turns: an owner may hold at most
-// a multiple of the amount that stays free. The heaviest owner is thus refused first, while some of
-// the resource is left, and no owner needs a quota. One that is alone gets factor/(factor+1) of it.
+// Fits is the rule for every resource that is held, and not used in turns: an owner may hold at
+// most a multiple of the amount that stays free. The heaviest owner is thus refused first, while
+// some of the resource is left, and no owner needs a quota. One that is alone gets
+// factor/(factor+1) of it.
 func Fits(held, free, factor int64) bool { return free >= 0 && held <= factor*free }
 
 // poolFactor gives one table three quarters of a Pool.

@@ -3,8 +3,8 @@ package fairshare
 import "slices"
 
 // Workers limits the jobs of a loop that run at a time, for jobs that cannot be interrupted. The
-// next worker goes to the table that has the fewest, and among those to the oldest job. A table that
-// has none gets a spare one, instead of waiting for the jobs of other tables.
+// next worker goes to the table that has the fewest, and among those to the oldest job. A table
+// that has none gets a spare one, instead of waiting for the jobs of other tables.
 type Workers struct {
 	Shared, Spare int
 

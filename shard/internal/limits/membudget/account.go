@@ -13,8 +13,8 @@ type Account struct {
 	excess int64 // the part of held that was taken without room; it displaces no light owner
 }
 
-// Account returns an empty account for any kind but Replies. b may be nil, and so may the owner, for
-// the server's own memory.
+// Account returns an empty account for any kind but Replies. b may be nil, and so may the owner,
+// for the server's own memory.
 func (b *Budget) Account(k Kind, owner *fairshare.Owner) Account {
 	return Account{budget: b, kind: k, owner: owner}
 }

@@ -28,7 +28,8 @@ type link struct {
 	unsent  int       // bytes of the queue
 	used    int64     // loop time
 
-	// These count the unanswered requests for this server, and the detoured ones on this connection.
+	// These count the unanswered requests for this server, and the detoured ones on this
+	// connection.
 	writes, reads fairshare.Pool
 
 	health

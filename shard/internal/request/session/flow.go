@@ -34,7 +34,8 @@ const (
 	mostPromised = 1 << 20   // per reply; larger ones reserve their memory when they are made
 	flowPart     = 8         // replies in flight may total Limits.MaxOutbound/flowPart
 
-	// maxRelayPause is how long the connection of a relay waits for replies while its output is idle.
+	// maxRelayPause is how long the connection of a relay waits for replies while its output is
+	// idle.
 	maxRelayPause = 20 * time.Millisecond
 )
 

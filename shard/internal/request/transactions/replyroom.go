@@ -9,7 +9,8 @@ import (
 	"pegasus/shard/internal/request/writepath"
 )
 
-// replyRoom is the memory of a transaction's reply, from its evaluation until the client is answered.
+// replyRoom is the memory of a transaction's reply, from its evaluation until the client is
+// answered.
 type replyRoom struct {
 	work *redis.Work // of the latest evaluation, if that is within one partition
 

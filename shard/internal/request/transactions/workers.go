@@ -15,8 +15,9 @@ const (
 
 // Workers divide a loop's part of the lane among tables.
 type Workers struct {
-	// scripts are for the scripts across hash tags that compute for long. Each also keeps its worker
-	// while it waits for records. jobs are for all other work, which thus never waits for those.
+	// scripts are for the scripts across hash tags that compute for long. Each also keeps its
+	// worker while it waits for records. jobs are for all other work, which thus never waits for
+	// those.
 	scripts, jobs fairshare.Workers
 }
 
