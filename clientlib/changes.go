@@ -212,12 +212,14 @@ func (c *Changes) parseToken(token []byte) error {
 	if size == 0 || count <= 0 || len(r.Rest()) != size*count {
 		return errFeedToken{}
 	}
-	if c.reader = reader; reader > readerOfTable {
+	c.reader = reader
+	if reader > readerOfTable {
 		c.app = int32(reader >> 31 & math.MaxInt32)
 	}
 	c.grow(count)
 	for i := range c.next {
-		if c.next[i] = r.I64(); version == changesSplitToken {
+		c.next[i] = r.I64()
+		if version == changesSplitToken {
 			c.counts[i] = r.I32()
 		}
 		if c.counts[i] <= 0 {
@@ -246,7 +248,8 @@ func (c *Changes) Token() []byte {
 	b = binary.BigEndian.AppendUint64(append(b, version), uint64(c.reader))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(c.next)))
 	for i, n := range c.next {
-		if b = binary.BigEndian.AppendUint64(b, uint64(n)); version == changesSplitToken {
+		b = binary.BigEndian.AppendUint64(b, uint64(n))
+		if version == changesSplitToken {
 			b = binary.BigEndian.AppendUint32(b, uint32(c.counts[i]))
 		}
 	}
@@ -366,7 +369,8 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 	rank := int32(0)
 	for i := range a.resp.Changes {
 		r := &a.resp.Changes[i]
-		if rank++; i > 0 && r.Decree != a.resp.Changes[i-1].Decree {
+		rank++
+		if i > 0 && r.Decree != a.resp.Changes[i-1].Decree {
 			rank = 1
 		}
 		hash, sort, err := SplitKey(r.Key)
@@ -386,7 +390,8 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 			if change.Value, err = original(c.t.client.opt.Compressor, r.Value); err != nil {
 				// The feed stops before this mutation, and fails when it is the next one.
 				c.ready = slices.DeleteFunc(c.ready, func(r rankedChange) bool { return r.Decree == change.Decree })
-				if c.then = change.Decree; len(c.ready) > 0 {
+				c.then = change.Decree
+				if len(c.ready) > 0 {
 					return nil
 				}
 				return c.failed(ErrRetriable, joined{ErrReply, err})

@@ -27,7 +27,8 @@ func (c *Changes) Mark(ctx context.Context) (p FeedProgress, err error) {
 	answers := make([]changesAnswer, len(c.next))
 	var asking sync.WaitGroup
 	for part, next := range c.next {
-		if a := &answers[part]; next != notYet {
+		a := &answers[part]
+		if next != notYet {
 			// A request with the reader's ID would release the log up to its end.
 			req := proto.ChangesRequest{Partitions: c.counts[part], Follow: int32(part) + 1}
 			asking.Go(func() { a.resp, a.err = c.ask(ctx, part, &req) })

@@ -109,7 +109,8 @@ func TestExactTokenResumesWithinAMutation(t *testing.T) {
 		}
 		got, token = append(got, string(change.Value)), feed.ExactToken()
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("the runs have returned %q, want %q", got, want)
 	}
 	if token[0] != changesToken {

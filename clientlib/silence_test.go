@@ -71,7 +71,8 @@ func (n *lossyNetwork) dial(ctx context.Context, address string) (net.Conn, erro
 func (n *lossyNetwork) cut(address string, hostGone bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.gone[address] = hostGone; n.holes[address] != nil {
+	n.gone[address] = hostGone
+	if n.holes[address] != nil {
 		n.holes[address].Store(true)
 	}
 }
@@ -187,7 +188,8 @@ func (m *metaAttempts) Observe(e clientlib.Event) {
 	if m.count > 1 && time.Since(m.since) < route.MetaPatience/2 { // the first attempt opens the table
 		m.short.Store(true)
 	}
-	if m.since = (time.Time{}); e.Node == m.address {
+	m.since = (time.Time{})
+	if e.Node == m.address {
 		m.since = time.Now()
 		m.count++
 	}

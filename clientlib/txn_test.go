@@ -113,7 +113,8 @@ func TestTxnIsExecutedOnce(t *testing.T) {
 	}
 	logAttempts(c, onFirst(clienttest.LoseReply, proto.ErrHandlerNotFound))
 	_, err := x.Commit(patient(t))
-	if wantError(t, err, "", clientlib.ErrUnknownOutcome); errors.Is(err, clientlib.ErrRefused) {
+	wantError(t, err, "", clientlib.ErrUnknownOutcome)
+	if errors.Is(err, clientlib.ErrRefused) {
 		t.Errorf("a refusal after a lost reply: %v", err)
 	}
 }
@@ -198,7 +199,8 @@ func TestTxnAppearsInChangeFeed(t *testing.T) {
 		}
 		keys = append(keys, string(change.HashKey))
 	}
-	if slices.Sort(keys); strings.Join(keys, "") != "abcd" {
+	slices.Sort(keys)
+	if strings.Join(keys, "") != "abcd" {
 		t.Errorf("changes of %q", keys)
 	}
 }

@@ -81,7 +81,8 @@ func (tx *Tx) BatchGet(keys []CompositeKey) ([][]byte, error) {
 	var missing []*txRecord
 	for i, k := range keys {
 		r := tx.record(k.HashKey, k.SortKey)
-		if records[i] = r; r.read || r.write.kind != 0 {
+		records[i] = r
+		if r.read || r.write.kind != 0 {
 			continue
 		}
 		r.read, tx.read = true, append(tx.read, r)

@@ -79,7 +79,8 @@ func TestUpdateRunsAgainAfterConflict(t *testing.T) {
 					set(t, table, "b", "1")
 				}
 				seen += txGet(tx, "b") + txGet(tx, "a")
-				if runs = append(runs, seen); tc.write {
+				runs = append(runs, seen)
+				if tc.write {
 					tx.Set(b("c"), nil, b(seen))
 				}
 				return tc.err
@@ -176,7 +177,8 @@ func TestUpdateKeepsSumOfConcurrentTransfers(t *testing.T) {
 		update(t, table, audit)
 	}
 	wg.Wait()
-	if update(t, table, audit); got != want {
+	update(t, table, audit)
+	if got != want {
 		t.Errorf("balances %v, want %v", got, want)
 	}
 }

@@ -24,10 +24,12 @@ func simulateOverload(w *sendWindow, adapts bool) float64 {
 			}
 		}
 		served++
-		if w.replied(served, int32(len(requests)-1)); served < oldest {
+		w.replied(served, int32(len(requests)-1))
+		if served < oldest {
 			continue
 		}
-		if oldest++; w.size > 0 {
+		oldest++
+		if w.size > 0 {
 			w.answered(time.Duration(now-requests[served].sent), timeout, slots)
 		}
 		if now >= ticks/2 {

@@ -214,7 +214,8 @@ func (s *writeStream) attemptFailed(call *Call, now time.Duration, cause error) 
 	w := &call.write
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w.link.Judged(&call.attempts, now); !call.attempts.Identified() {
+	w.link.Judged(&call.attempts, now)
+	if !call.attempts.Identified() {
 		w.id = proto.WriteID{} // it keeps its place in the chain
 	}
 	if w.doubt == nil && call.attempts.InDoubt() {

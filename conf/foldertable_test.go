@@ -35,7 +35,8 @@ func TestReadmesListEveryFolder(t *testing.T) {
 		}
 		for i, section := range strings.Split(string(text), "\n## `") {
 			listed := dir
-			if below, _, _ := strings.Cut(section, "`"); i > 0 {
+			below, _, _ := strings.Cut(section, "`")
+			if i > 0 {
 				listed += "/" + below
 			}
 			tables[listed] = nil

@@ -23,7 +23,8 @@ func TestStoreFitsTheMemory(t *testing.T) {
 		{64 * GiB, sizes(Auto, Auto, Auto, 16*MiB), sizes(16*GiB, 2*GiB, 16*MiB, 16*MiB)},
 	} {
 		got := c.said
-		if got.fit(c.memory); got != c.want {
+		got.fit(c.memory)
+		if got != c.want {
 			t.Errorf("with %v and %+v in the file: %+v, want %+v", c.memory, c.said, got, c.want)
 		}
 	}
@@ -109,7 +110,8 @@ func TestMaxReplies(t *testing.T) {
 		{80 * MiB, 24 * GiB, 30 * MiB, 80 * MiB},
 	} {
 		l := Limits{MaxMemory: Auto, MaxReplies: c.given}
-		if l.fit(c.memory, c.largest); l.MaxReplies != c.want {
+		l.fit(c.memory, c.largest)
+		if l.MaxReplies != c.want {
 			t.Errorf("%v of %v with replies of %v: %v, want %v", c.given, c.memory, c.largest, l.MaxReplies, c.want)
 		}
 	}
@@ -134,7 +136,8 @@ func TestAutomaticSizesAddUp(t *testing.T) {
 
 func TestExplicitMaxMemoryLimitsReplies(t *testing.T) {
 	l := Limits{MaxMemory: 256 * MiB, MaxReplies: Auto}
-	if l.fit(64*GiB, 30*MiB); l.MaxReplies != 128*MiB || l.MaxMemory != 256*MiB {
+	l.fit(64*GiB, 30*MiB)
+	if l.MaxReplies != 128*MiB || l.MaxMemory != 256*MiB {
 		t.Errorf("replies have %v of %v", l.MaxReplies, l.MaxMemory)
 	}
 }

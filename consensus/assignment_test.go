@@ -12,11 +12,13 @@ import (
 func TestSilenceIsNoWordOfTheRegister(t *testing.T) {
 	var a Assignment
 	var ev Event
-	if a.Succeed(Config{}); a.Next(&ev) {
+	a.Succeed(Config{})
+	if a.Next(&ev) {
 		t.Fatalf("the replica is given %+v", ev)
 	}
 	a.Restore(3)
-	if a.Succeed(Config{Ballot: 3}); !a.Next(&ev) || ev.Kind != EventConfigure || ev.Config.Ballot != 3 {
+	a.Succeed(Config{Ballot: 3})
+	if !a.Next(&ev) || ev.Kind != EventConfigure || ev.Config.Ballot != 3 {
 		t.Errorf("the replica is given %+v, want the configuration of ballot 3", ev)
 	}
 }

@@ -75,7 +75,8 @@ func TestDeposedPrimaryReleasesItsSuccessorWithoutAPing(t *testing.T) {
 	if successor.acting() {
 		t.Fatal("the successor commits although all messages were lost")
 	}
-	if p.deliver(0, last); !successor.acting() {
+	p.deliver(0, last)
+	if !successor.acting() {
 		t.Error("the successor still waits after the notice")
 	}
 	if sends := p.step(0, Event{Kind: EventTick}); len(sends) > 0 || !deposed.Calm() {

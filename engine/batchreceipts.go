@@ -38,7 +38,8 @@ func (b *BatchBuilder) Digest(receipts bool) (d Digest) {
 	if len(b.buf) == 0 {
 		return d
 	}
-	if d.header = b.Count(); receipts {
+	d.header = b.Count()
+	if receipts {
 		d.header |= receiptsFlag
 	}
 	d.sum.Add(binary.LittleEndian.AppendUint32(nil, d.header))

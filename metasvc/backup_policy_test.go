@@ -176,7 +176,8 @@ func TestRecordedPolicies(t *testing.T) {
 			var r proto.QueryBackupPolicyRequest
 			fill(t, &r, l.Request)
 			resp := query(&r)
-			if gotErr = resp.Err; resp.HintMsg != nil {
+			gotErr = resp.Err
+			if resp.HintMsg != nil {
 				gotHint = *resp.HintMsg
 			}
 			if len(resp.Policys) != len(want.Policys) {

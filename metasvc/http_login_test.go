@@ -57,7 +57,8 @@ func (b *browser) send(method, address, path, body string, header map[string]str
 		b.t.Fatal(err)
 	}
 	for _, c := range resp.Cookies() {
-		if b.cookie = c; c.MaxAge <= 0 {
+		b.cookie = c
+		if c.MaxAge <= 0 {
 			b.cookie = nil
 		}
 		if !c.HttpOnly || c.SameSite != http.SameSiteStrictMode || c.Secure {
@@ -141,7 +142,8 @@ func TestConsoleLogin(t *testing.T) {
 	if me := who(first); me.Name != "" {
 		t.Errorf("with the cookie, after the logout: %+v", me)
 	}
-	if b.send("POST", first, "/api/v1/login", `{"user":"root","password":"root"}`, nil); who(second).Name != "root" {
+	b.send("POST", first, "/api/v1/login", `{"user":"root","password":"root"}`, nil)
+	if who(second).Name != "root" {
 		t.Error("a login after the logout is not valid")
 	}
 	member := g.enter(leader, "root", "root")

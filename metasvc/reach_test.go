@@ -33,7 +33,8 @@ func TestLeadershipMovesToTheMetaThatServersReach(t *testing.T) {
 		var f proto.PeerFrame
 		for in, buf := []byte(nil), make([]byte, 256); f.Kind != proto.PeerBeaconAck; {
 			got, err := c.Read(buf)
-			if in = append(in, buf[:got]...); err == nil {
+			in = append(in, buf[:got]...)
+			if err == nil {
 				_, _, err = proto.ParsePeer(in, server.MaxFrame, &f)
 			}
 			if err != nil {

@@ -47,7 +47,8 @@ func TestBookIsEncryptedAtRest(t *testing.T) {
 		}
 		return bytes.Contains(content, book.Tokens) || bytes.Contains(content, book.Users[0].Key.Stored)
 	}
-	if store(book); !exposed() {
+	store(book)
+	if !exposed() {
 		t.Fatal("the test does not find the secrets in a plain book")
 	}
 	c.meta.with(func() { c.meta.silent = true })
@@ -63,7 +64,8 @@ func TestBookIsEncryptedAtRest(t *testing.T) {
 	c.restart(1)
 	changed := *book
 	changed.Revision++
-	if store(&changed); exposed() {
+	store(&changed)
+	if exposed() {
 		t.Error("a changed book is readable")
 	}
 }

@@ -47,7 +47,8 @@ func TestAssignmentDuringARoleChange(t *testing.T) {
 	next := later(config, 1, config.Primary)
 	onShard(c.node, 0, func(sh *Shard) {
 		for i, a := range []*assignment{listOf(false, next), listOf(false), listOf(true, next), listOf(true, config)} {
-			if a.deliver(sh); !sh.partitions[config.GPID].life.Open() {
+			a.deliver(sh)
+			if !sh.partitions[config.GPID].life.Open() {
 				t.Errorf("list %d has closed the replica", i)
 			}
 		}
@@ -65,7 +66,8 @@ func TestAssignmentDuringARoleChange(t *testing.T) {
 	onShard(c.node, 0, func(sh *Shard) {
 		p := sh.partitions[config.GPID]
 		listOf(false, later(demoted, 1, demoted.Primary)).deliver(sh)
-		if listOf(true).deliver(sh); p.life.State() != driver.Closing {
+		listOf(true).deliver(sh)
+		if p.life.State() != driver.Closing {
 			t.Errorf("the omitted replica is in state %v", p.life.State())
 		}
 	})
@@ -88,11 +90,13 @@ func TestAssignmentKeepsALearner(t *testing.T) {
 	})
 	onShard(c.node, 0, func(sh *Shard) {
 		p := sh.partitions[g]
-		if (&assignment{complete: true, apps: []proto.AppInfo{app}}).deliver(sh); !p.life.Open() {
+		(&assignment{complete: true, apps: []proto.AppInfo{app}}).deliver(sh)
+		if !p.life.Open() {
 			t.Error("a complete list has closed the learner")
 		}
 		app.Status = proto.AppDropped
-		if (&assignment{apps: []proto.AppInfo{app}}).deliver(sh); p.life.Open() {
+		(&assignment{apps: []proto.AppInfo{app}}).deliver(sh)
+		if p.life.Open() {
 			t.Error("the learner of a dropped table is open")
 		}
 	})
@@ -109,7 +113,8 @@ func TestAssignmentKeepsAReplicaDuringAnInstall(t *testing.T) {
 			if !p.life.Want(driver.Install) || !p.life.Begin(driver.Install) {
 				return false
 			}
-			if listOf(true).deliver(p.shard); p.life.State() != driver.Replacing {
+			listOf(true).deliver(p.shard)
+			if p.life.State() != driver.Replacing {
 				t.Errorf("the replica is in state %v", p.life.State())
 			}
 			return true
@@ -128,10 +133,12 @@ func TestAssignmentReleasesAFailedReplica(t *testing.T) {
 				return false
 			}
 			p.life.Fail("test")
-			if listOf(false, later(config, 1, config.Primary)).deliver(p.shard); p.life.Doing() == driver.SetAside {
+			listOf(false, later(config, 1, config.Primary)).deliver(p.shard)
+			if p.life.Doing() == driver.SetAside {
 				t.Error("a member is being set aside")
 			}
-			if listOf(false, later(config, 2, proto.NodeID{5})).deliver(p.shard); p.life.Doing() != driver.SetAside {
+			listOf(false, later(config, 2, proto.NodeID{5})).deliver(p.shard)
+			if p.life.Doing() != driver.SetAside {
 				t.Error("the released replica stays")
 			}
 			return true
@@ -146,7 +153,8 @@ func TestAssignmentEndsASupersededRestore(t *testing.T) {
 	onShard(c.node, 0, func(sh *Shard) {
 		p := sh.partitions[config.GPID]
 		p.tasks.endRestore = func() {}
-		if listOf(false, later(config, 1, proto.NodeID{5})).deliver(sh); p.life.State() != driver.Closing {
+		listOf(false, later(config, 1, proto.NodeID{5})).deliver(sh)
+		if p.life.State() != driver.Closing {
 			t.Errorf("the replica is in state %v", p.life.State())
 		}
 	})
@@ -214,7 +222,8 @@ func TestAssignmentClosesAnOpeningReplica(t *testing.T) {
 	onShard(c.node, 0, func(sh *Shard) {
 		listOf(false, config).deliver(sh)
 		p := sh.partitions[config.GPID]
-		if listOf(true).deliver(sh); p.life.State() != driver.Closing {
+		listOf(true).deliver(sh)
+		if p.life.State() != driver.Closing {
 			t.Errorf("the replica is in state %v", p.life.State())
 		}
 	})
@@ -229,7 +238,8 @@ func TestAssignmentWaitsForADiscard(t *testing.T) {
 	onShard(c.node, 0, func(sh *Shard) {
 		// The record has a higher ballot than this order, so the directory stays.
 		(&discard{proto.Discard{GPID: config.GPID, Ballot: config.Ballot - 1}}).deliver(sh)
-		if listOf(false, next).deliver(sh); sh.partitions[config.GPID] != nil {
+		listOf(false, next).deliver(sh)
+		if sh.partitions[config.GPID] != nil {
 			t.Error("the replica opens during the discard")
 		}
 	})
@@ -246,7 +256,8 @@ func TestAssignmentWithoutARoleOpensNothing(t *testing.T) {
 			"no ballot":      listOf(false, later(config, -config.Ballot, config.Primary)),
 			"dropped table":  droppedTable(config),
 		} {
-			if a.deliver(sh); sh.partitions[config.GPID] != nil {
+			a.deliver(sh)
+			if sh.partitions[config.GPID] != nil {
 				t.Errorf("%s: the replica is being opened", name)
 			}
 		}
@@ -297,7 +308,8 @@ func TestAssignmentDisconnectsAReplacedPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the peer to connect", connected)
-	if admit(1); !connected() {
+	admit(1)
+	if !connected() {
 		t.Fatal("the admitted process was disconnected")
 	}
 	admit(2)

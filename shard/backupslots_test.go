@@ -35,7 +35,8 @@ func TestBackupOfATableWithTransactionsNamesItsVersion(t *testing.T) {
 	b.dial().put(1, 1, "key", "s", "v")
 	file, cut := filepath.Join(b.root, "r", "1000", "t_1", "meta", "cluster_version"), int64(0)
 	for _, directory := range []string{"absent", "in the log", "in the checkpoint"} {
-		if b.prepare(); directory == "in the log" {
+		b.prepare()
+		if directory == "in the log" {
 			b.commitSlots(cutPartition, txn.Directory(1))
 		}
 		cut = b.cut(cut)

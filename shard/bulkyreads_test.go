@@ -36,7 +36,8 @@ func TestLargeReadsOfARestrictedTableArePaced(t *testing.T) {
 			own := p.account
 			ledger := fairshare.NewLedger(new(fairshare.Activity)) // no turn of the loop revises it
 			ledger.ExtraTime = time.Hour
-			if p.account = ledger.Account(1); restricted {
+			p.account = ledger.Account(1)
+			if restricted {
 				ledger.Account(2).Request()
 				p.account.Request()
 				p.account.Count(time.Hour)

@@ -41,11 +41,13 @@ func TestDuplicationStartsForAReplicaThatOpensLate(t *testing.T) {
 		s.sh.partitions[p.gpid] = p
 		defer delete(s.sh.partitions, p.gpid)
 		p.configureTable(&proto.AppInfo{Status: proto.AppAvailable, AppID: 2, PartitionCount: 1})
-		if host.runCheck(); host.next != nil {
+		host.runCheck()
+		if host.next != nil {
 			t.Error("the checks continue although no duplicated replica is open")
 		}
 		p.tasks.open(mem.New(mem.Options{}), consensus.Restored{})
-		if host.runCheck(); host.next == nil {
+		host.runCheck()
+		if host.next == nil {
 			t.Error("no check is scheduled for the open replica")
 		}
 	})

@@ -54,7 +54,8 @@ func (o *order) incoming(now time.Time, at int, v string, keys ...string) modelO
 			if was, ok := o.of[k]; ok && was > rank {
 				continue
 			}
-			if o.of[k] = rank; v == "" {
+			o.of[k] = rank
+			if v == "" {
 				delete(there, k)
 			} else {
 				there[k] = v

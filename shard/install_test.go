@@ -57,7 +57,8 @@ func TestCloseDuringInstall(t *testing.T) {
 				for h.deliverOne() {
 				}
 				h.do(func() {
-					if gone = h.sh.partitions[h.p.gpid] == nil; h.p.life.Failed() {
+					gone = h.sh.partitions[h.p.gpid] == nil
+					if h.p.life.Failed() {
 						t.Error(describe(h.p))
 						gone = true
 					}

@@ -126,7 +126,8 @@ func (ri *replicaIntegrity) announced(from proto.NodeID, m *proto.ReplMessage) {
 }
 
 func (ri *replicaIntegrity) pin(round int64, d proto.Decree) {
-	if ri.round, ri.pinned, ri.p.pinning = round, d, true; d <= ri.p.replica.Committed() {
+	ri.round, ri.pinned, ri.p.pinning = round, d, true
+	if d <= ri.p.replica.Committed() {
 		ri.snapshot()
 	}
 }

@@ -32,7 +32,8 @@ func (p *partition) exceedsWriteLimit(req *proto.Request) bool {
 	limits := &p.shard.opts.Limits
 	limit := limits.MaxWrite
 	if req.Code == proto.CodeRedisWrite && limits.MaxRedisWrite != 0 && limits.MaxRedisWrite != limit {
-		if limit = limits.MaxRedisWrite + redisserver.FramingBytes; !p.shard.node.takesLargeWrites() {
+		limit = limits.MaxRedisWrite + redisserver.FramingBytes
+		if !p.shard.node.takesLargeWrites() {
 			limit = min(limit, limits.MaxWrite)
 		}
 	}

@@ -213,7 +213,8 @@ func TestLargeCommandsDoNotWaitForEachOtherForEver(t *testing.T) {
 	for range 6 {
 		c := redistest.Dial(t, b.opts.Redis.Listen)
 		clients.Go(func() {
-			if c.Send(command); !strings.HasPrefix(c.Reply(), "-ERR wrong number of arguments") {
+			c.Send(command)
+			if !strings.HasPrefix(c.Reply(), "-ERR wrong number of arguments") {
 				t.Error("the command was not parsed")
 			}
 		})

@@ -180,7 +180,8 @@ func (why *rejection) deliver(sh *Shard) {
 	switch {
 	case sh.draining || sh.stopped:
 	case why.Duplicate: // another process has this node ID, so all replication stops
-		if sh.peers.SetNodes(nil, true); sh.id == 0 {
+		sh.peers.SetNodes(nil, true)
+		if sh.id == 0 {
 			sh.node.leases.SetNodes(nil)
 		}
 		for _, p := range sh.partitions {

@@ -65,7 +65,8 @@ func TestStartOnAFullDisk(t *testing.T) {
 	for err == nil {
 		_, err = f.Write(make([]byte, 4096))
 	}
-	if f.Close(); !errors.Is(err, syscall.ENOSPC) {
+	f.Close()
+	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 

@@ -411,7 +411,8 @@ func TestColdGetDoesNotMissARenewedKey(t *testing.T) {
 	r.run(persistK())
 	r.jump(time.Minute)
 	r.resume()
-	if r.await(get); r.value(get) != "1" {
+	r.await(get)
+	if r.value(get) != "1" {
 		t.Errorf("the key has %q, although it has never expired", r.value(get))
 	}
 }

@@ -28,7 +28,8 @@ func (r *replicaReceipts) open(s *receiptstore.Sources) {
 	}
 	r.Open(s)
 	r.openedAt, r.timestamp = r.p.shard.node.leases.now(), r.p.replica.Timestamp()
-	if r.fileTicks = 0; s.Snapshot != nil {
+	r.fileTicks = 0
+	if s.Snapshot != nil {
 		r.fileTicks = int(receipt.DefaultMaxAge / tickInterval)
 	}
 }

@@ -225,7 +225,8 @@ func (w *redisWaits) sweep() {
 		return
 	}
 	loop := w.p.shard.loop
-	if w.Queues.Sweep(loop.Now()); w.Queues.Empty() {
+	w.Queues.Sweep(loop.Now())
+	if w.Queues.Empty() {
 		w.p.waits = nil
 	} else {
 		loop.After(blocking.SweepInterval, w.sweep)

@@ -178,7 +178,8 @@ func playLeases(b *testing.B, c *cluster, id proto.NodeID, timing consensus.Timi
 			var f proto.PeerFrame
 			var m proto.LeaseMessage
 			n, _, err := proto.ParsePeer(in, len(in)+1, &f)
-			if in = in[n:]; n == 0 || err != nil {
+			in = in[n:]
+			if n == 0 || err != nil {
 				return out
 			}
 			if f.Kind != proto.PeerLease || proto.ParseLeaseMessage(f.Body, &m) != nil {

@@ -27,7 +27,8 @@ func (p *partition) partitions() int32 { return split.Partitions(p.own, p.app.Pa
 func (p *partition) learnPartitions(c *proto.PartitionConfig) {
 	was := p.partitions()
 	p.own = split.Learn(p.own, c)
-	if p.splitAt = max(p.splitAt, c.SplitAt); p.split == nil {
+	p.splitAt = max(p.splitAt, c.SplitAt)
+	if p.split == nil {
 		p.noSplit()
 	}
 	if p.partitions() == was && p.settings.ValidateHash == p.validates() {
@@ -55,7 +56,8 @@ func (p *partition) learnPartitions(c *proto.PartitionConfig) {
 
 // noSplit resets the split state.
 func (p *partition) noSplit() {
-	if p.split = nil; p.splitAt > 0 {
+	p.split = nil
+	if p.splitAt > 0 {
 		p.split = &parentSplit{p: p}
 	}
 }

@@ -44,7 +44,8 @@ func TestChildWithoutBallotWaitsForMeta(t *testing.T) {
 		if p.idle(later) {
 			t.Error("the child is closed before the meta servers have described its table")
 		}
-		if s.sh.apps[1] = app; !p.idle(later) {
+		s.sh.apps[1] = app
+		if !p.idle(later) {
 			t.Error("the child of an abandoned split stays open")
 		}
 	})

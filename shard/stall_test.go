@@ -119,11 +119,12 @@ func TestStallIsBounded(t *testing.T) {
 	}
 	refused := s.put("b", "2")
 	s.want(refused, proto.ErrBusy)
-	if s.do(func() {
+	s.do(func() {
 		if p.hasLogRoom(1) {
 			t.Error("a prepare is taken")
 		}
-	}); p.committed.Bytes() > apply.MaxKeptBytes+2*len(value) {
+	})
+	if p.committed.Bytes() > apply.MaxKeptBytes+2*len(value) {
 		t.Errorf("%d bytes are kept", p.committed.Bytes())
 	}
 	s.goesOn(store)

@@ -45,7 +45,8 @@ var taskNames = [...]string{
 // it must not be reopened before the next start. The same holds for a replica that is waiting for
 // disk space to open.
 func (p *partition) close() {
-	if p.settle(); !p.life.Close() {
+	p.settle()
+	if !p.life.Close() {
 		return
 	}
 	p.tasks.late = p.committed.Rest()

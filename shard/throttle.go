@@ -68,7 +68,8 @@ func (l *rateLimits) Read(now, second int64, req *proto.Request, delayed bool) t
 		v = l.reads.take(second, 1, req.TimeoutMS)
 	}
 	if v.Err == proto.ErrOK && v.After == 0 && l.readBytes.PerSecond > 0 {
-		if l.readBytes.Refill(now); l.readBytes.Tokens <= 0 {
+		l.readBytes.Refill(now)
+		if l.readBytes.Tokens <= 0 {
 			v.Err = proto.ErrBusy
 		}
 	}

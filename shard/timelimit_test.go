@@ -27,7 +27,8 @@ func TestScanWaitsForItsGroupAtMostThreeSeconds(t *testing.T) {
 		if postponeScan(p, from, req) {
 			t.Error("a scan waits beyond the default limit")
 		}
-		if s.sh.opts.Limits.Time = timelimit.Lengthened(time.Hour); !postponeScan(p, from, req) {
+		s.sh.opts.Limits.Time = timelimit.Lengthened(time.Hour)
+		if !postponeScan(p, from, req) {
 			t.Error("a scan does not wait within a lengthened limit")
 		}
 	})

@@ -153,7 +153,8 @@ func (c *clientCaches) sweep() {
 		c.flushedAt = loop.Now()
 		c.ChangedAll()
 	}
-	if c.Sweep(loop.Now(), c.nowMillis(), p.mayReadAt(false, p.shard.clock())); c.Empty() {
+	c.Sweep(loop.Now(), c.nowMillis(), p.mayReadAt(false, p.shard.clock()))
+	if c.Empty() {
 		c.end()
 		return
 	}

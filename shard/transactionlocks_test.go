@@ -156,7 +156,8 @@ func TestReaperGoesAroundALockedKeyAndThenTakesItsTurn(t *testing.T) {
 			})
 		}
 	}
-	if reaped(keys[1:]); r.stored(r.b) != before || before == 0 {
+	reaped(keys[1:])
+	if r.stored(r.b) != before || before == 0 {
 		t.Fatalf("the locked key has %d of %d records", r.stored(r.b), before)
 	}
 	r.step(txn.Request{Kind: txn.KindAbort, ID: id})
@@ -211,7 +212,8 @@ func TestLastMemberEndsItsIntents(t *testing.T) {
 	for want, decided := range map[string]bool{"new": true, "": false} {
 		stores := [2]*mem.Store{mem.New(mem.Options{}), mem.New(mem.Options{})}
 		r := newTxnRig(t, stores[0], stores[1])
-		if seq := r.set("new", r.a, r.b); decided {
+		seq := r.set("new", r.a, r.b)
+		if decided {
 			r.decide(seq)
 		} else {
 			r.sync()
@@ -350,7 +352,8 @@ func TestNewPrimaryCommitsAMutationBeforeItsFirstRead(t *testing.T) {
 		}
 		r.finish()
 		r.want(first, proto.ErrOK)
-		if r.want(r.send(q.code, r.home, q.args), proto.ErrOK); idle != 1 || r.home.replica.Prepared() != 2 {
+		r.want(r.send(q.code, r.home, q.args), proto.ErrOK)
+		if idle != 1 || r.home.replica.Prepared() != 2 {
 			t.Errorf("%s: the decree is %d while idle, and then %d", name, idle, r.home.replica.Prepared())
 		}
 	}

@@ -111,7 +111,8 @@ func (r *txnRig) value(seq int32) string {
 func (r *txnRig) decide(seq int32) {
 	r.t.Helper()
 	for range 3 {
-		if r.sync(); r.answeredSoFar(seq) {
+		r.sync()
+		if r.answeredSoFar(seq) {
 			break
 		}
 	}
@@ -164,7 +165,8 @@ func TestReadTransactionWritesNoLog(t *testing.T) {
 		req.Then = req.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: rawKey(key, "")})
 	}
 	r.want(r.send(proto.CodeTransactionRead, r.home, req.AppendArgs), proto.ErrOK)
-	if r.settle(); r.home.replica.Prepared()+r.other.replica.Prepared() != 0 {
+	r.settle()
+	if r.home.replica.Prepared()+r.other.replica.Prepared() != 0 {
 		t.Error("a mutation was proposed")
 	}
 }
@@ -198,7 +200,8 @@ func TestNewPrimariesFinishTransactions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			stores := [2]*mem.Store{mem.New(mem.Options{}), mem.New(mem.Options{})}
 			r, want := newTxnRig(t, stores[0], stores[1]), ""
-			if seq := r.set("new", r.a, r.b); decided {
+			seq := r.set("new", r.a, r.b)
+			if decided {
 				r.decide(seq)
 				want = "new"
 			} else {
@@ -254,7 +257,8 @@ func TestBlockedTableEndsIntentsAndTakesNoNewOnes(t *testing.T) {
 	r := newMemTxnRig(t)
 	r.decide(r.set("before", r.a, r.b))
 	r.do(func() {
-		if r.other.settings.Deny.Writes = true; (featureReplica{r.other}).IntentsResolved(0) {
+		r.other.settings.Deny.Writes = true
+		if (featureReplica{r.other}).IntentsResolved(0) {
 			t.Error("a change feed could end before the intent")
 		}
 	})
@@ -339,7 +343,8 @@ func TestBatchGetInALaneIsRepeatedAfterAnIntent(t *testing.T) {
 	r.decide(r.set("new", r.a, r.b))
 	close(cold.reads)
 	m := next[*laneRead](r.solo)
-	if r.turn(func() { m.deliver(r.sh) }); r.answeredSoFar(seq) {
+	r.turn(func() { m.deliver(r.sh) })
+	if r.answeredSoFar(seq) {
 		t.Fatal("the read has passed a decided transaction")
 	}
 	r.settle()

@@ -106,7 +106,8 @@ func (j *rangeJob) Continues() bool { return j.call.To.Code == proto.CodeScan }
 func (j *rangeJob) Obsolete(now int64) (fairshare.Reason, bool) {
 	c := j.call
 	if j.ran != 0 || j.Continues() {
-		if c.Until = 0; j.timeout > 0 {
+		c.Until = 0
+		if j.timeout > 0 {
 			c.Until = c.At + int64(j.timeout)
 		}
 	}

@@ -158,7 +158,8 @@ func TestWatchEndsWithTheReign(t *testing.T) {
 	for _, primary := range []*groupNode{second, first} {
 		r.leadBy(primary)
 		r.full(1, 1, 2)
-		if r.watch(); r.commits(token) {
+		r.watch()
+		if r.commits(token) {
 			t.Error("another primary may have created and deleted the key unnoticed")
 		}
 	}

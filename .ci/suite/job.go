@@ -28,7 +28,8 @@ type job struct {
 
 // together returns one job for all the tests, which compiles their dependencies once.
 func (j job) together(all tests) []job {
-	if j.tests = all; len(all) == 0 {
+	j.tests = all
+	if len(all) == 0 {
 		return nil
 	}
 	return []job{j}

@@ -92,7 +92,8 @@ func (r *runner) runJob(j job, markTimeouts bool) outcomes {
 // only narrows a job to a test. The folder of a job with several packages is in the import path.
 func (j job) only(o *outcome) job {
 	t := j.tests[0]
-	if t.name = o.name; len(j.tests.folders()) > 1 {
+	t.name = o.name
+	if len(j.tests.folders()) > 1 {
 		t.folder = strings.TrimPrefix(o.pkg, "pegasus/")
 	}
 	j.tests, j.names, j.parallel = tests{t}, "", 1

@@ -58,7 +58,8 @@ func (a Admin) askLeader(ctx context.Context, r leaderRequest) (answer *leaderAn
 			if answer.Error == "ok" {
 				return answer, nil
 			}
-			if err = refusal(answer.Error); precedesReceipt(answer.Error) {
+			err = refusal(answer.Error)
+			if precedesReceipt(answer.Error) {
 				break
 			}
 			return nil, err

@@ -21,7 +21,8 @@ func (c *Cluster) transact(t *table, env *rrdb.Env, req *proto.Request) ([]byte,
 	}
 	reply, writes := transaction.Run(&r, env.NowEpoch, func(key []byte) txnwire.Record {
 		v, exists, err := env.Live(t.owner(key).lookUp(key))
-		if must(err); !exists {
+		must(err)
+		if !exists {
 			return txnwire.Record{}
 		}
 		return txnwire.Record{Exists: true, Expire: v.Expire, Value: v.User}

@@ -100,7 +100,8 @@ func (l *Link) Send(prev *Link, to Destination, order Order) (id proto.WriteID, 
 	if l.held = l.Waits(prev, to, order); l.held {
 		return proto.WriteID{}, false
 	}
-	if l.inFlight, l.to = true, to; !l.identified {
+	l.inFlight, l.to = true, to
+	if !l.identified {
 		return proto.WriteID{}, true
 	}
 	l.sends++
@@ -129,7 +130,8 @@ func (l *Link) Returned() { l.inFlight, l.to = false, Destination{} }
 // Judged must follow Attempts.Judge. A write whose ID was rejected keeps its number, because an
 // acknowledgement would let its successors pass it.
 func (l *Link) Judged(a *Attempts, now time.Duration) {
-	if l.Returned(); !l.identified {
+	l.Returned()
+	if !l.identified {
 		return
 	}
 	if !a.Identified() {
@@ -147,7 +149,8 @@ func (l *Link) Judged(a *Attempts, now time.Duration) {
 // that is still on its way.
 func (l *Link) End() {
 	if s := l.stream; s != nil {
-		if s.numbers.End(l.id.Seq); l.doubt {
+		s.numbers.End(l.id.Seq)
+		if l.doubt {
 			s.doubts--
 		}
 	}

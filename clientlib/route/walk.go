@@ -74,7 +74,8 @@ func (w *Walk) Next(m *Map) Visit {
 // Advance takes the result of that request: the next position, which is empty at the end of the
 // share.
 func (w *Walk) Advance(position []byte) {
-	if last := len(w.left) - 1; len(position) == 0 {
+	last := len(w.left) - 1
+	if len(position) == 0 {
 		w.left = w.left[:last]
 	} else {
 		w.left[last].Position = position

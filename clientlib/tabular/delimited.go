@@ -53,7 +53,8 @@ func NewDelimited(r io.Reader, o *TextOptions) (Rows, error) {
 		if _, ok := columnNumber(name); ok {
 			continue
 		}
-		if det.numbers = false; !det.headed {
+		det.numbers = false
+		if !det.headed {
 			return nil, Formf("without a header columns have numbers, from 0: there is no column %q", name)
 		}
 	}
@@ -85,7 +86,8 @@ func (d *delimited) begin(det *detector, comma byte) (err error) {
 		if det.sample, det.last, err = d.in.window(min(size, MaxRow)); err != nil {
 			return err
 		}
-		if d.layout.end = '\n'; d.o.LineEnd == LineEndUnknown {
+		d.layout.end = '\n'
+		if d.o.LineEnd == LineEndUnknown {
 			d.layout.end = lineEndOf(det.sample)
 		}
 		if all, err = det.choose(comma); err != nil {
@@ -151,7 +153,8 @@ func (d *delimited) Names() []string { return d.names }
 // setNull makes a word stand for null. In quotes it is text, if the file quotes only where needed.
 func (d *delimited) setNull(word string) {
 	quote := d.readings[0].quote
-	if d.layout.null = word; word == "" || quote == 0 {
+	d.layout.null = word
+	if word == "" || quote == 0 {
 		return
 	}
 	sample := d.in.rest()
@@ -213,7 +216,8 @@ func (d *delimited) Next() (*Row, error) {
 		if skip {
 			continue
 		}
-		if d.started = true; err != nil {
+		d.started = true
+		if err != nil {
 			e := d.row.refuse(err)
 			e.Lost = p.lost
 			return nil, e

@@ -209,12 +209,14 @@ func (d *detector) choose(comma byte) ([]*survey, error) {
 		}
 		byComma[c] = d.surveys(c)
 		s := bestOf(byComma[c])
-		if tried = append(tried, s); s.width > 1 && s.even > 0 {
+		tried = append(tried, s)
+		if s.width > 1 && s.even > 0 {
 			fit = append(fit, s)
 		}
 	}
 	if len(fit) == 0 {
-		if s := slices.MaxFunc(tried, func(a, b *survey) int { return len(a.widest()) - len(b.widest()) }); d.headed && bestOf(byComma[fallback]).header < 0 {
+		s := slices.MaxFunc(tried, func(a, b *survey) int { return len(a.widest()) - len(b.widest()) })
+		if d.headed && bestOf(byComma[fallback]).header < 0 {
 			fallback = s.Comma // its columns make the most helpful error
 		}
 		return byComma[fallback], nil

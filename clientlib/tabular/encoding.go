@@ -85,7 +85,8 @@ func (f *Form) Show(r *Record) (texts [3]string, how string) {
 	}{{r.HashKey, f.HashKey}, {r.SortKey, f.SortKey}, {r.Value, f.Value}} {
 		n := p.want
 		if len(p.b) == 0 {
-			if n = nil; i == 0 {
+			n = nil
+			if i == 0 {
 				n = emptyKeyNotation
 			}
 		} else if n != nil {

@@ -98,7 +98,8 @@ func (t *Template) fill(dst []byte, slots [][]byte) []byte {
 		return dst
 	}
 	for _, p := range t.parts {
-		if dst = append(dst, p.text...); p.column != "" {
+		dst = append(dst, p.text...)
+		if p.column != "" {
 			dst = append(dst, slots[p.slot]...)
 		}
 	}

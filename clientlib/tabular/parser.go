@@ -152,7 +152,8 @@ func (p *parser) escaped() (field []byte, complete bool) {
 	for p.pos < p.eol && p.data[p.pos] != p.rules.Comma {
 		switch c := p.data[p.pos]; {
 		case c == '\\':
-			if p.unescape(); !p.findLineEnd() {
+			p.unescape()
+			if !p.findLineEnd() {
 				return nil, false
 			}
 		case p.endsLine(p.pos):

@@ -93,7 +93,8 @@ func (r *Records) begin(rows Rows) error {
 	}
 	if d, ok := rows.(*delimited); ok {
 		d.used, r.bytes = r.columns.used(), r.bytes || d.section.typed
-		if d.setNull(r.o.Null); d.layout.rejected {
+		d.setNull(r.o.Null)
+		if d.layout.rejected {
 			return nil // each row has its own path
 		}
 	}
@@ -223,7 +224,8 @@ func (r *Records) Next() (*Record, error) {
 			return nil, err
 		}
 		if err := r.convert(); err != nil {
-			if r.records = r.records[:0]; !empty {
+			r.records = r.records[:0]
+			if !empty {
 				r.unconverted = row.refuse(err)
 				return nil, r.unconverted
 			}
@@ -267,7 +269,8 @@ func (r *Records) bind() error {
 	}
 	if source := r.row.source; source != nil && (!r.started || string(source) != r.source) {
 		r.source = string(source)
-		if r.columns.setPath(r.source); len(r.Missing()) > 0 {
+		r.columns.setPath(r.source)
+		if len(r.Missing()) > 0 {
 			return noColumn(r.Missing()[0], r.Names())
 		}
 	}
@@ -343,7 +346,8 @@ func (r *Records) convert() (err error) {
 		if err == nil {
 			rec.Value, err = r.decodePart(2, p.Value)
 		}
-		if r.records = append(r.records, rec); err == nil && r.check != nil {
+		r.records = append(r.records, rec)
+		if err == nil && r.check != nil {
 			err = r.check(&r.records[len(r.records)-1])
 		}
 		if err != nil {
@@ -389,7 +393,8 @@ func (r *Records) decode(changes bool) error {
 		if n == nil {
 			continue
 		}
-		if r.how[part] = nil; n == emptyKeyNotation {
+		r.how[part] = nil
+		if n == emptyKeyNotation {
 			r.how[part] = emptyKeyNotation
 			continue
 		}

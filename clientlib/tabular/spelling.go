@@ -165,7 +165,8 @@ func (s *Spelling) date(year, month, day, rest string) (time.Time, error) {
 			if hour < 1 || hour > 12 {
 				return time.Time{}, errDate
 			}
-			if hour %= 12; half[0] == 'p' {
+			hour %= 12
+			if half[0] == 'p' {
 				hour += 12
 			}
 		}
@@ -279,12 +280,14 @@ func (s *Spelling) normalizeNumber(text string) (string, error) {
 	case dots+commas == 0:
 		return t, nil
 	case dots > 0 && commas > 0:
-		if decimal = ','; strings.LastIndexByte(t, '.') > strings.LastIndexByte(t, ',') {
+		decimal = ','
+		if strings.LastIndexByte(t, '.') > strings.LastIndexByte(t, ',') {
 			decimal = '.'
 		}
 	case decimal != 0:
 	case dots+commas > 1:
-		if decimal = '.'; dots > 1 {
+		decimal = '.'
+		if dots > 1 {
 			decimal = ','
 		}
 	default:

@@ -103,7 +103,8 @@ func (s *survey) dataAboveHeader(sample []byte, numbers bool) int {
 		if len(filled) == 0 {
 			continue
 		}
-		if titles++; len(filled) == 1 && !strings.Contains(filled[0], " ") && strings.ContainsAny(shape(filled[0]), "a0") {
+		titles++
+		if len(filled) == 1 && !strings.Contains(filled[0], " ") && strings.ContainsAny(shape(filled[0]), "a0") {
 			bare++
 		}
 		// The header of an earlier part of the file may have another delimiter.
@@ -145,7 +146,8 @@ func (d *delimited) skipTitles(s *survey, det *detector) error {
 
 // skipLines consumes the lines that the options exclude.
 func (d *delimited) skipLines() error {
-	if d.layout.end = '\n'; d.o.LineEnd == LineEndUnknown {
+	d.layout.end = '\n'
+	if d.o.LineEnd == LineEndUnknown {
 		d.layout.end = lineEndOf(d.in.rest())
 	}
 	for d.skipped.Titles < int64(d.o.SkipLines) {

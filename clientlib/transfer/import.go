@@ -70,10 +70,12 @@ func (m *Import) start(now time.Time, deletions bool) {
 	}
 	m.Files.Records.Now, m.Files.Records.Deletions = now, deletions
 	m.seen = summary{mu: new(sync.Mutex)}
-	if m.maxWrite = nil; m.MaxWrite != nil {
+	m.maxWrite = nil
+	if m.MaxWrite != nil {
 		m.maxWrite = sync.OnceValue(m.MaxWrite)
 	}
-	if m.maxRedisWrite = nil; m.MaxRedisWrite != nil {
+	m.maxRedisWrite = nil
+	if m.MaxRedisWrite != nil {
 		m.maxRedisWrite = sync.OnceValue(m.MaxRedisWrite)
 	}
 }
@@ -264,7 +266,8 @@ func (m *Import) check(ctx context.Context) (rows int64, keyed []int, err error)
 		if err != nil {
 			return 0, nil, err
 		}
-		if rows += n; hasKeys {
+		rows += n
+		if hasKeys {
 			keyed = append(keyed, i)
 		}
 	}
@@ -291,7 +294,8 @@ func (m *Import) checkWhole(ctx context.Context, in *files.Input, bad *Problems,
 		hasKeys = hasKeys || evidenceOfRow(r, nil, e) == provesRedis
 		return bad.add(e)
 	}, func(r *files.Reader, rec *tabular.Record) error {
-		if exact.note(r, rec, nil); exact.active {
+		exact.note(r, rec, nil)
+		if exact.active {
 			if _, _, err := exact.place(r, in.Title, rec); err != nil {
 				return err
 			}
@@ -407,7 +411,8 @@ func (m *Import) write(ctx context.Context, p *importCheckpoint) (Result, error)
 	if err == nil && m.Table.RedisLayout() != layout {
 		err = errors.New("the table's layout has changed during the import, so Redis clients may not see all records: import the files again")
 	}
-	if m.seen.skipped = p.Skipped; err != nil {
+	m.seen.skipped = p.Skipped
+	if err != nil {
 		return p.Result, explainRewritten(err)
 	}
 	return p.Result, removeCheckpoint(m.Resume)

@@ -87,7 +87,8 @@ func (p *keyPlan) add(r *keyRow) error {
 	case kindNeighbour:
 		k.doubt = fmt.Errorf("the invalid line %d may belong to this Redis key", r.line)
 	case kindInvalid:
-		if k.suspicion = fmt.Errorf("the invalid line %d belongs to this Redis key", r.line); r.role == keystore.RoleHead {
+		k.suspicion = fmt.Errorf("the invalid line %d belongs to this Redis key", r.line)
+		if r.role == keystore.RoleHead {
 			k.damage = k.suspicion
 		}
 		return p.do.invalid(r)
@@ -180,7 +181,8 @@ func (p *keyPlan) native(r *keyRow) error {
 func (p *keyPlan) releaseString(alone bool) error {
 	k := &p.key
 	held := k.held
-	if k.held = nil; held == nil {
+	k.held = nil
+	if held == nil {
 		return nil
 	}
 	switch {

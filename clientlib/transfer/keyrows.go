@@ -137,7 +137,8 @@ func (s *keyRows) put(r *keyRow) error {
 	key := append(binary.BigEndian.AppendUint16(s.encoded.SortKey[:0], uint16(len(r.tag))), r.tag...)
 	key = append(key, byte(r.kind))
 	for _, c := range r.SortKey { // escaped, so that the position does not affect the order
-		if key = append(key, c); c == 0 {
+		key = append(key, c)
+		if c == 0 {
 			key = append(key, 0xff)
 		}
 	}
@@ -195,7 +196,8 @@ func (s *keyRows) addInvalid(in *files.Reader, e *tabular.RowError) (err error) 
 		r = keyRowOf(keys, e.Line)
 	}
 	if !certain {
-		if s.uncertain = e.Line; s.previous.line != 0 {
+		s.uncertain = e.Line
+		if s.previous.line != 0 {
 			err = s.putFact(&s.previous, kindNeighbour, e.Line)
 		}
 	}

@@ -32,7 +32,8 @@ func (s *sortedRun) offer(ctx context.Context, rec *tabular.Record, invalid *tab
 			}
 		}
 		found := evidenceOfRow(s.in, rec, invalid)
-		if s.certain = found == provesRedis; s.rows == nil && found == noEvidence {
+		s.certain = found == provesRedis
+		if s.rows == nil && found == noEvidence {
 			return false, nil
 		}
 		if s.certain {
@@ -47,7 +48,8 @@ func (s *sortedRun) offer(ctx context.Context, rec *tabular.Record, invalid *tab
 		}
 		s.rows = &keyRows{}
 	}
-	if s.steps++; rec != nil {
+	s.steps++
+	if rec != nil {
 		return true, s.rows.add(s.in, rec)
 	}
 	switch s.invalid++; {
@@ -86,7 +88,8 @@ func (w *writer) takesKeys(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	if method != wholekey.Atomic && !w.warned && w.m.Note != nil {
-		if w.warned = true; method == wholekey.NoRedis {
+		w.warned = true
+		if method == wholekey.NoRedis {
 			w.m.Note(wholekey.ErrNoRedis.Error() + ", so their records are written as they are")
 		} else {
 			w.m.Note(wholekey.NotAtomic)

@@ -132,7 +132,8 @@ func (k *keyWriter) refuse(cause error, rows ...*keyRow) error {
 func (k *keyWriter) settle(r *keyRow, records int64, kept bool) error {
 	k.w.mu.Lock()
 	defer k.w.mu.Unlock()
-	switch counts := &k.w.alone; {
+	counts := &k.w.alone
+	switch {
 	case r.Deleted:
 		counts.Deleted += records
 	case !isLive(r):
@@ -266,7 +267,8 @@ const fieldOverhead = 128
 // sendFields starts to write the collected fields. They are added to the hash, as HSET does.
 func (k *keyWriter) sendFields() error {
 	rows := k.fields
-	if k.fields, k.fieldBytes = nil, 0; rows == nil {
+	k.fields, k.fieldBytes = nil, 0
+	if rows == nil {
 		return nil
 	}
 	return k.w.inBackground(k.ctx, func() error {
@@ -289,11 +291,13 @@ func (k *keyWriter) writeFields(rows []*keyRow) (kept []bool, err error) {
 	}
 	var commands, expiries []wholekey.Command
 	for _, r := range rows {
-		switch field := keystore.FieldOf(r.SortKey); {
+		field := keystore.FieldOf(r.SortKey)
+		switch {
 		case isLive(r) && keep:
 			commands = append(commands, wholekey.Words("HSETNX", name, field, r.Value))
 		case isLive(r):
-			if commands = append(commands, wholekey.Words("HSET", name, field, r.Value)); !r.Expires.IsZero() {
+			commands = append(commands, wholekey.Words("HSET", name, field, r.Value))
+			if !r.Expires.IsZero() {
 				expiries = append(expiries, expiry(r))
 			}
 		case keep && !r.Deleted: // no effect, but each row needs a reply
@@ -304,7 +308,8 @@ func (k *keyWriter) writeFields(rows []*keyRow) (kept []bool, err error) {
 	}
 	key := wholekey.Remote{Table: k.w.m.Table, Key: name}
 	replies, err := key.Do(k.ctx, append(commands, expiries...)...)
-	if kept = make([]bool, len(rows)); err != nil || !keep {
+	kept = make([]bool, len(rows))
+	if err != nil || !keep {
 		return kept, err
 	}
 	for i, r := range rows {

@@ -93,7 +93,8 @@ func (r *rejects) add(row rejectedRow) error {
 		r.header, text = header, append(bytes.Clone(header), text...)
 	}
 	if r.empty { // the first row decides the character set
-		if r.empty, r.charset = false, row.Charset; row.Charset == "" && r.options.NeedsMark() {
+		r.empty, r.charset = false, row.Charset
+		if row.Charset == "" && r.options.NeedsMark() {
 			text = append([]byte(markUTF8), text...)
 		}
 	}

@@ -124,7 +124,8 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 		if err != nil && !errors.As(err, &one) {
 			return err
 		}
-		if exact.note(r, rec, one); step < skip {
+		exact.note(r, rec, one)
+		if step < skip {
 			continue
 		}
 		if rec != nil && isMark(rec) && !exact.active {

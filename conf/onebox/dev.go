@@ -186,7 +186,8 @@ func (o *DevOptions) plan(free *reservation) (p devPlan, err error) {
 		return p, fmt.Errorf("onebox: --listen %q: want an IP address without a port, or 0.0.0.0 for all interfaces", o.Listen)
 	}
 	ip = ip.Unmap()
-	if p.listen, p.local = ip.String(), ip.String(); ip.IsUnspecified() {
+	p.listen, p.local = ip.String(), ip.String()
+	if ip.IsUnspecified() {
 		p.local = own
 	}
 	stored, err := storedDevPlan(o.Dir)

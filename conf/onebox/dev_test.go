@@ -27,7 +27,8 @@ func TestDevRefuses(t *testing.T) {
 		"cannot move to 127.0.0.1:1003":                    {Dir: used, MetaPort: 1003},
 		"is using " + locked:                               {Dir: locked},
 	} {
-		if o.Bin, o.FreePorts = bin, true; o.Dir == "" {
+		o.Bin, o.FreePorts = bin, true
+		if o.Dir == "" {
 			o.Dir = t.TempDir()
 		}
 		if _, err := StartDev(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {

@@ -68,7 +68,8 @@ func TestPermissions(t *testing.T) {
 	for _, name := range sortedUnion(metas, replicas) {
 		meta, replica := "-", "-"
 		if n, ok := metas[name]; ok {
-			if meta = permission(t, name, n.Need); n.More != n.Need {
+			meta = permission(t, name, n.Need)
+			if n.More != n.Need {
 				meta += "; to change it, " + permission(t, name, n.More)
 			}
 		}

@@ -45,7 +45,8 @@ func (c *Cluster) ShellEnv(bin string) []string {
 		"PEGASUS_SHELL_CONFIG=" + config, "HOME=" + home, "INPUTRC=/dev/null", "TERM=xterm", "NO_COLOR=1",
 		"PATH=" + bin + ":" + os.Getenv("PATH"),
 	}
-	if a := c.Access(); c.Secured() {
+	a := c.Access()
+	if c.Secured() {
 		env = append(env, "PEGASUS_TLS_AUTHORITIES="+a.Authorities, "PEGASUS_USER="+a.User, "PEGASUS_PASSWORD_FILE="+a.PasswordFile)
 	}
 	return env

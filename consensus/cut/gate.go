@@ -108,7 +108,8 @@ func (g *Gate) Release(cut int64, v View) (proto.Decree, error) {
 		return 0, ErrBroken
 	}
 	sameReign := g.reign == v.Reign
-	if g.Break(v.Now); !sameReign || !v.Leased {
+	g.Break(v.Now)
+	if !sameReign || !v.Leased {
 		return 0, ErrNotPrimary
 	}
 	return v.Committed, nil

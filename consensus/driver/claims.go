@@ -80,7 +80,8 @@ func (c *Claims) Adopt(l *Life, h Host) {
 	}
 	for l.state == Open && c.Due() {
 		var ev consensus.Event // allocated only when there is one
-		if c.Next(&ev); !consensus.Planted(consensus.SkipStep) {
+		c.Next(&ev)
+		if !consensus.Planted(consensus.SkipStep) {
 			h.Step(&ev)
 		}
 	}

@@ -159,7 +159,8 @@ func (l *Life) Begin(t Task) bool {
 	case t != Close:
 		l.state = Replacing
 	}
-	if l.Drop(t); t == Close && !l.store {
+	l.Drop(t)
+	if t == Close && !l.store {
 		l.state = Gone
 		return true
 	}

@@ -141,7 +141,8 @@ func (s *server) step(what int, well bool) error {
 		if !s.Enter() {
 			break
 		}
-		if s.users++; !s.store || was >= Closing && was != Failed || task != None && task != Salvage {
+		s.users++
+		if !s.store || was >= Closing && was != Failed || task != None && task != Salvage {
 			return fmt.Errorf("a store that is not open is used")
 		}
 	case 3, 4, 5:
@@ -154,7 +155,8 @@ func (s *server) step(what int, well bool) error {
 	case 8:
 		s.Drop(Move)
 	case 9:
-		if s.Close(); was == Open && s.State() != Closing {
+		s.Close()
+		if was == Open && s.State() != Closing {
 			return fmt.Errorf("it does not close")
 		}
 	case 10:
@@ -176,7 +178,8 @@ func (s *server) step(what int, well bool) error {
 		}
 	default:
 		if task != None && !s.resting {
-			if s.Did(reason); s.Doing() == None {
+			s.Did(reason)
+			if s.Doing() == None {
 				s.store = s.store || well && (task <= TakeBack || task == Move || task == Install)
 			}
 		}
@@ -209,7 +212,8 @@ func TestAnyOrder(t *testing.T) {
 		for s.Resume(); s.Doing() != None; {
 			check(s.step(16, true))
 		}
-		if ends[s.State()]++; closes && s.State() != Gone || s.State() == Closing || s.State() == Replacing || s.Busy() {
+		ends[s.State()]++
+		if closes && s.State() != Gone || s.State() == Closing || s.State() == Replacing || s.Busy() {
 			t.Fatalf("seed %d: never ends: %+v\n%v", seed, s, told)
 		}
 	}

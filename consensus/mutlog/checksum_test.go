@@ -30,7 +30,8 @@ func TestRecordsWithChecksums(t *testing.T) {
 	mustDrain(t, l)
 	written, err := disk.ReadFile(fsys, "/log/"+goldenName)
 	must(err)
-	if written = written[:l.active.end]; *update {
+	written = written[:l.active.end]
+	if *update {
 		must(os.WriteFile(file, written, 0o644))
 	}
 	golden, err := os.ReadFile(file)

@@ -155,7 +155,8 @@ func (m *marker) open() (disk.File, error) {
 
 func (m *marker) close() error {
 	f := m.file
-	if m.file = nil; f == nil {
+	m.file = nil
+	if f == nil {
 		return nil
 	}
 	return f.Close()

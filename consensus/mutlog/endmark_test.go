@@ -135,7 +135,8 @@ func TestDamagedMarkSpoilsNothing(t *testing.T) {
 		fsys, _ := crashedLog(t, SyncGroup, nil)
 		cutFile(t, fsys, markName("/log"), at, at%2*markLen)
 		_, rep, got := mustOpen(t, fsys, "/log", marked(fsys, SyncGroup, "boot"))
-		if wantSpoiled(t, rep); rep.Suspect || len(got[gpid(1)]) != markedLast {
+		wantSpoiled(t, rep)
+		if rep.Suspect || len(got[gpid(1)]) != markedLast {
 			t.Fatalf("cut at %d: %+v", at, rep)
 		}
 	}
@@ -149,7 +150,8 @@ func TestLossIsReportedUntilItsPartitionsAreForgotten(t *testing.T) {
 	o := marked(fsys, SyncGroup, "boot")
 	for run := range 4 {
 		l, rep, _ := mustOpen(t, fsys, "/log", o)
-		if wantSpoiled(t, rep, 0, 1); rep.Suspect != (run < 3) {
+		wantSpoiled(t, rep, 0, 1)
+		if rep.Suspect != (run < 3) {
 			t.Errorf("run %d: %+v", run, rep)
 		}
 		if run == 2 {
@@ -192,7 +194,8 @@ func TestLogRemembersFlushedPartitions(t *testing.T) {
 		if resume {
 			l.Resume()
 		}
-		if mustDrain(t, l); len(l.segments) != 1 || (l.active != nil) != resume {
+		mustDrain(t, l)
+		if len(l.segments) != 1 || (l.active != nil) != resume {
 			t.Errorf("resume %v: %d segments, active %v", resume, len(l.segments), l.active)
 		}
 		_, rep, _ := mustOpen(t, fsys, "/log", marked(fsys, SyncGroup, "boot"))
@@ -259,7 +262,8 @@ func TestCrashesAndPowerLossesNeverLookLikeALostEnd(t *testing.T) {
 					t.Fatalf("seed %d, run %d, step %d: %v", seed, run, step, err)
 				}
 			}
-			if m.disk.ClearFaults(); m.rng.IntN(3) == 0 {
+			m.disk.ClearFaults()
+			if m.rng.IntN(3) == 0 {
 				continue
 			}
 			m.disk.PowerLoss(m.rng)

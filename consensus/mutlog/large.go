@@ -46,7 +46,8 @@ func (b *batch) addLarge(p *part, r *Record, ordinary bool) {
 
 // borrow counts a payload, which may be nil.
 func (b *batch) borrow(p *largePayload) {
-	if b.borrowed += p.size(); p != nil && p.ordinary {
+	b.borrowed += p.size()
+	if p != nil && p.ordinary {
 		b.ordinary += p.size()
 	}
 }
@@ -78,7 +79,8 @@ func (w *Write) writeLarge() error {
 		if unsynced += bytes; unsynced < largeStep {
 			return nil
 		}
-		if unsynced = 0; w.sync {
+		unsynced = 0
+		if w.sync {
 			err = w.file.Datasync()
 		}
 		if w.Progress != nil {

@@ -25,7 +25,8 @@ func TestLargeRecordsAreReadAndReplayedAmongOthers(t *testing.T) {
 			r.Checksum = proto.HistoryChecksum{Ballot: 1, Sum: uint64(i)}
 		}
 		want = append(want, r)
-		if mustAppend(t, l, r, rec(gpid(1), r.Decree, 1, 30)); i%2 == 1 {
+		mustAppend(t, l, r, rec(gpid(1), r.Decree, 1, 30))
+		if i%2 == 1 {
 			mustDrain(t, l)
 		}
 	}
@@ -36,7 +37,8 @@ func TestLargeRecordsAreReadAndReplayedAmongOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, rep, got := mustOpen(t, fsys, "/log", o)
-	if wantSpoiled(t, rep); !slices.EqualFunc(got[gpid(0)], want, sameRecord) || got.decrees(gpid(1)) != "1..6" {
+	wantSpoiled(t, rep)
+	if !slices.EqualFunc(got[gpid(0)], want, sameRecord) || got.decrees(gpid(1)) != "1..6" {
 		t.Errorf("replayed %s and %s, or they differ", got.decrees(gpid(0)), got.decrees(gpid(1)))
 	}
 	if l.UsedBytes() < 300<<10 {
@@ -65,7 +67,8 @@ func TestTornLargeRecordIsDroppedWhole(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, rep, got := mustOpen(t, fsys, "/log", o)
-		if wantSpoiled(t, rep); got.decrees(gpid(0)) != "1..2" {
+		wantSpoiled(t, rep)
+		if got.decrees(gpid(0)) != "1..2" {
 			t.Errorf("with %d bytes of the segment, decrees %s are replayed", kept, got.decrees(gpid(0)))
 		}
 	}
@@ -84,7 +87,8 @@ func TestLargeRecordsWaitForFlushesAndOthersDoNot(t *testing.T) {
 	if large, ordinary := l.Check(gpid(0), 400<<10), l.Check(gpid(0), 100); !errors.Is(large, ErrBusy) || ordinary != nil {
 		t.Errorf("before a flush, a large record gets %v and an ordinary one %v", large, ordinary)
 	}
-	if l.FlushedUpTo(gpid(0), 3); l.Check(gpid(0), 400<<10) != nil {
+	l.FlushedUpTo(gpid(0), 3)
+	if l.Check(gpid(0), 400<<10) != nil {
 		t.Errorf("after a flush: %v", l.Check(gpid(0), 400<<10))
 	}
 }

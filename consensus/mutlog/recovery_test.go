@@ -202,10 +202,12 @@ func TestForeignLogStaysUntilFlushed(t *testing.T) {
 	f := others[0]
 	f.Forget(gpid(1))
 	f.FlushedUpTo(gpid(2), 9)
-	if f.FlushedUpTo(gpid(0), 4); f.Done() || !f.Holds(gpid(0)) || f.Holds(gpid(1)) || f.Retire() == nil {
+	f.FlushedUpTo(gpid(0), 4)
+	if f.Done() || !f.Holds(gpid(0)) || f.Holds(gpid(1)) || f.Retire() == nil {
 		t.Fatalf("decree 5 is in no store: done %v, holds %v", f.Done(), f.needs)
 	}
-	if f.FlushedUpTo(gpid(0), 5); !f.Done() || f.Retire() != nil {
+	f.FlushedUpTo(gpid(0), 5)
+	if !f.Done() || f.Retire() != nil {
 		t.Fatalf("all is flushed: done %v", f.Done())
 	}
 	if names := mustList(t, fsys, "/log"); len(names) != 1 {
@@ -309,7 +311,8 @@ func TestPartitionBeginsBehindVoidSegments(t *testing.T) {
 				}
 			}
 		}
-		if write(1, last); l.Close() != nil {
+		write(1, last)
+		if l.Close() != nil {
 			t.Fatal("not closed")
 		}
 		o := small()

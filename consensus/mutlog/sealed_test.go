@@ -126,9 +126,11 @@ func (o *once) OpenRW(name string) (disk.File, error) {
 
 func (o *once) Rename(from, to string) error {
 	err := o.FS.Rename(from, to)
-	if w := o.was[from]; err == nil {
+	w := o.was[from]
+	if err == nil {
 		delete(o.was, from)
-		if delete(o.was, to); w != nil {
+		delete(o.was, to)
+		if w != nil {
 			o.was[to] = w
 		}
 	}

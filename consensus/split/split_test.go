@@ -135,10 +135,12 @@ func TestRefusedChildIsWithdrawn(t *testing.T) {
 	g.done(one)
 	g.done(two)
 	var out Effects
-	if g.s.Refused(proto.GPID{App: 1, Part: 9}, &out); out.Renew {
+	g.s.Refused(proto.GPID{App: 1, Part: 9}, &out)
+	if out.Renew {
 		t.Error("takes the refusal of another child")
 	}
-	if g.s.Refused(g.s.Child(), &out); !out.Renew || out.Ended != "" {
+	g.s.Refused(g.s.Child(), &out)
+	if !out.Renew || out.Ended != "" {
 		t.Fatalf("refused: %+v", out)
 	}
 	g.expect(ofChild)
@@ -157,10 +159,12 @@ func TestSplitIsGivenUp(t *testing.T) {
 		t.Error("does not wait for members for as long as it should")
 	}
 	replaced.mark()
-	if replaced.v.Ballot++; replaced.advance().Ended == "" {
+	replaced.v.Ballot++
+	if replaced.advance().Ended == "" {
 		t.Error("goes on under another ballot")
 	}
-	if deposed.v.Primary = false; deposed.look(0).Ended == "" {
+	deposed.v.Primary = false
+	if deposed.look(0).Ended == "" {
 		t.Error("goes on without being primary")
 	}
 	slow := begin(t)

@@ -157,8 +157,10 @@ func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 			w.claim.join(p.locks.queueOf(p.locks.clients, a.Client), a.Follows)
 		}
 		w.claim.granted = func() { p.endWait(w, Proceed) }
-		if w.claim.since = w.since - int64(a.Age); a.Age > 0 && !a.Follows {
-			if w.claim.advance(); w.claim.blocked == 0 {
+		w.claim.since = w.since - int64(a.Age)
+		if a.Age > 0 && !a.Follows {
+			w.claim.advance()
+			if w.claim.blocked == 0 {
 				p.endWait(w, Proceed)
 			}
 		}

@@ -189,7 +189,8 @@ func (c *coordinator) releaseResults(a *attempt) {
 
 func furtherRead(part *Part) *Request {
 	reads := part.More
-	if part.More, part.Result = nil, nil; len(reads) == 0 {
+	part.More, part.Result = nil, nil
+	if len(reads) == 0 {
 		return nil
 	}
 	return &Request{Kind: KindRead, Token: part.token, Payload: reads}
@@ -306,7 +307,8 @@ func (c *coordinator) commit(a *attempt, participants []Range) {
 	}
 	c.decide(s, func(o Outcome) {
 		if len(participants) > 0 {
-			if p.slots.filled(s.Records, o == Executed); o == Executed {
+			p.slots.filled(s.Records, o == Executed)
+			if o == Executed {
 				p.stats.Commits++
 				for i := range a.parts {
 					a.parts[i].asked = &a.parts[i] == a.home
@@ -358,7 +360,8 @@ func (c *coordinator) restart(pause time.Duration) {
 		return
 	}
 	c.abort()
-	if p.stats.Restarts++; pause > 0 {
+	p.stats.Restarts++
+	if pause > 0 {
 		c.pause = min(2*pause, lastPause)
 	}
 	p.after(pause, c.start)

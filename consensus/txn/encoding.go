@@ -25,7 +25,8 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 func appendLocks(dst []byte, locks []Lock) []byte {
 	dst = appendNumbers(dst, uint64(len(locks)))
 	for _, l := range locks {
-		if dst = append(binary.BigEndian.AppendUint64(dst, l.Hash), 0); l.Write {
+		dst = append(binary.BigEndian.AppendUint64(dst, l.Hash), 0)
+		if l.Write {
 			dst[len(dst)-1] = 1
 		}
 	}

@@ -142,7 +142,8 @@ func (x *transfer) Fail(proto.ErrCode)              { x.end() }
 func (x *transfer) hasEnded() bool                  { return x.ended }
 
 func (x *transfer) end() {
-	if x.ended = true; x.onEnd != nil {
+	x.ended = true
+	if x.onEnd != nil {
 		x.onEnd()
 	}
 }
@@ -152,7 +153,8 @@ func (w *table) load(clients int, hashes ...uint64) (commits *int, stop func()) 
 	commits, stopped := new(int), false
 	var next func()
 	next = func() {
-		if *commits++; !stopped {
+		*commits++
+		if !stopped {
 			w.begin(&transfer{hashes: hashes, onEnd: next}, Options{})
 		}
 	}
@@ -259,7 +261,8 @@ func TestAttemptReturnsTheMemoryOfItsResults(t *testing.T) {
 		w := newTable()
 		w.result = 1000
 		x := w.begin(&transfer{hashes: []uint64{0, 1}}, Options{MaxResults: limit})
-		if w.wantRest(t); x.rejection != want {
+		w.wantRest(t)
+		if x.rejection != want {
 			t.Errorf("limit %d: rejected with %d", limit, x.rejection)
 		}
 	}
@@ -268,7 +271,8 @@ func TestAttemptReturnsTheMemoryOfItsResults(t *testing.T) {
 	w.begin(&transfer{hashes: []uint64{0, 1}}, Options{})
 	w.runUntil(t, func() bool { return w.reserved > w.result })
 	w.parts[0].Close()
-	if w.parts[1].Close(); w.reserved != 0 {
+	w.parts[1].Close()
+	if w.reserved != 0 {
 		t.Errorf("closed partitions keep %d bytes", w.reserved)
 	}
 }
@@ -281,7 +285,8 @@ func TestRecordsThatKeepExpiringCostOneFurtherAttempt(t *testing.T) {
 		if w.parts[1].Admits(&Access{Read: true, Locks: []Lock{{Hash: 1}}}) {
 			t.Error("a read does not wait for the last evaluation")
 		}
-		if w.runUntil(t, x.hasEnded); !x.decided || x.evaluations != want {
+		w.runUntil(t, x.hasEnded)
+		if !x.decided || x.evaluations != want {
 			t.Errorf("decided %v after %d evaluations, want %d", x.decided, x.evaluations, want)
 		}
 	}
@@ -299,7 +304,8 @@ func TestReservedKeysStayUnchangedUntilTheNextTransaction(t *testing.T) {
 			t.Errorf("%s: a read must wait", name)
 		}
 		w.After(200*time.Millisecond, func() { w.begin(x, o) })
-		if w.runUntil(t, x.hasEnded); !x.decided || *commits != before {
+		w.runUntil(t, x.hasEnded)
+		if !x.decided || *commits != before {
 			t.Errorf("%s: decided %v after %d other transfers", name, x.decided, *commits-before)
 		}
 		stop()

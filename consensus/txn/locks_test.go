@@ -11,7 +11,8 @@ func TestLocksAreGrantedInOrder(t *testing.T) {
 	add := func(name string, locks ...Lock) *claim {
 		c := &claim{granted: func() { granted = append(granted, name) }}
 		admitted := table.admits(locks)
-		if table.enqueue(c, locks); admitted != (c.blocked == 0) {
+		table.enqueue(c, locks)
+		if admitted != (c.blocked == 0) {
 			t.Errorf("%s: admitted %v, but %d locks are blocked", name, admitted, c.blocked)
 		}
 		return c
@@ -19,7 +20,8 @@ func TestLocksAreGrantedInOrder(t *testing.T) {
 	release := func(c *claim, want ...string) {
 		t.Helper()
 		granted = nil
-		if table.release(c); !slices.Equal(granted, want) {
+		table.release(c)
+		if !slices.Equal(granted, want) {
 			t.Errorf("granted %v, want %v", granted, want)
 		}
 	}
@@ -64,7 +66,8 @@ func TestOlderClaimsAdvance(t *testing.T) {
 	add(6, a)
 	add(1, a)
 	add(0, a, b) // waits in two queues
-	if table.release(holder); !slices.Equal(order, []int64{1, 5, 6, 7, 0}) {
+	table.release(holder)
+	if !slices.Equal(order, []int64{1, 5, 6, 7, 0}) {
 		t.Errorf("granted in the order %v", order)
 	}
 

@@ -156,7 +156,8 @@ func (p *Partition) lock(r *Request, respond func(*Response)) {
 		}
 	}
 	p.claim(h)
-	if h.claim.advance(); h.claim.blocked == 0 {
+	h.claim.advance()
+	if h.claim.blocked == 0 {
 		p.read(h, r.Payload)
 		return
 	}
@@ -193,7 +194,8 @@ func (p *Partition) read(h *holding, reads []byte) {
 		case o != Executed:
 			p.release(h, p.failure(s, o))
 		default:
-			if h.stage = locked; h.token == 0 {
+			h.stage = locked
+			if h.token == 0 {
 				p.last.Serial++
 				h.token = max(p.last.Term+p.last.Serial, 1)
 			}
@@ -282,7 +284,8 @@ func (p *Partition) prepare(r *Request, respond func(*Response)) {
 		respond(p.response(Retry))
 		return
 	}
-	if h.respond = respond; !p.tryObserve(r.Timestamp) {
+	h.respond = respond
+	if !p.tryObserve(r.Timestamp) {
 		p.release(h, p.response(Skewed))
 		return
 	}
@@ -294,12 +297,14 @@ func (p *Partition) prepare(r *Request, respond func(*Response)) {
 	h.setLifetime(r.Lifetime)
 	s := &Step{Kind: Prepare, Payload: r.Payload, Records: p.slots.fill(intentHead(h.id, h.home, h.locks))}
 	p.execute(s, func(o Outcome) {
-		if p.slots.filled(s.Records, o == Executed); o != Executed {
+		p.slots.filled(s.Records, o == Executed)
+		if o != Executed {
 			p.release(h, p.failure(s, o))
 			return
 		}
 		h.stage, h.slots, h.effects = prepared, []Record{{Slot: s.Records[0].Slot}}, s.Result
-		if h.answer(p.response(OK)); h.aborted {
+		h.answer(p.response(OK))
+		if h.aborted {
 			p.abort(h)
 		}
 	})

@@ -103,7 +103,8 @@ func decodeRecord(content []byte) (storedRecord, error) {
 	case markDecision:
 		for range d.upTo(len(d.rest)) {
 			part := Range{d.index(), d.index()}
-			if r.participants = append(r.participants, part); part.Index >= part.Count {
+			r.participants = append(r.participants, part)
+			if part.Index >= part.Count {
 				d.fail()
 			}
 		}

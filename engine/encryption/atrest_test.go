@@ -82,7 +82,8 @@ func TestKinds(t *testing.T) {
 	for bit := range int64(8 * usedLen) {
 		must(t, mem.FlipBit("/secret", bit))
 		got, err := disk.ReadFile(fsys, "/secret")
-		if must(t, mem.FlipBit("/secret", bit)); err != nil || string(got) != "secret text" {
+		must(t, mem.FlipBit("/secret", bit))
+		if err != nil || string(got) != "secret text" {
 			t.Fatalf("bit %d: %q, %v", bit, got, err)
 		}
 	}
@@ -140,7 +141,8 @@ func TestModel(t *testing.T) {
 		}
 		off := rng.IntN(len(model) + 1)
 		part := make([]byte, min(100, len(model)-off))
-		if must(t, disk.Fill(f, part, int64(off))); !bytes.Equal(part, model[off:off+len(part)]) {
+		must(t, disk.Fill(f, part, int64(off)))
+		if !bytes.Equal(part, model[off:off+len(part)]) {
 			t.Errorf("seed %d: wrong bytes from %d on", seed, off)
 		}
 	}
@@ -185,7 +187,8 @@ func TestPadding(t *testing.T) {
 		t.Error("the key is the same after Renew")
 	}
 	got := make([]byte, 5)
-	if must(t, disk.Fill(f, got, 0)); string(got) != "first" {
+	must(t, disk.Fill(f, got, 0))
+	if string(got) != "first" {
 		t.Errorf("%q", got)
 	}
 	must(t, f.Close())
@@ -193,7 +196,8 @@ func TestPadding(t *testing.T) {
 	for _, encrypt := range []bool{false, true} {
 		f, err := Files(mem, &Key{1}, encrypt).OpenRW("/log")
 		must(t, err, disk.Renew(f), disk.WritePadded(f, p, 5, 0, true))
-		if must(t, f.Close()); bytes.Contains(mustRead(t, mem, "/log"), []byte("first")) == encrypt {
+		must(t, f.Close())
+		if bytes.Contains(mustRead(t, mem, "/log"), []byte("first")) == encrypt {
 			t.Errorf("encrypted is not %v", encrypt)
 		}
 		if got := mustRead(t, Files(mem, &Key{1}, encrypt), "/log"); string(got[:5]) != "first" {

@@ -85,7 +85,8 @@ func (f *file) extend(off int64) error {
 	var zeros [disk.BlockSize]byte
 	for f.end < off {
 		n, err := f.put(zeros[:min(off-f.end, int64(len(zeros)))], f.end)
-		if f.end += int64(n); err != nil {
+		f.end += int64(n)
+		if err != nil {
 			return err
 		}
 	}

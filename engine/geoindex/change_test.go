@@ -163,7 +163,8 @@ func TestWritersAndSearches(t *testing.T) {
 		c.start(false, c.search)
 		for len(c.actors) > 0 {
 			served := c.requests
-			if c.step(); c.requests == served && !t.Failed() {
+			c.step()
+			if c.requests == served && !t.Failed() {
 				continue
 			}
 			c.indexed()
@@ -184,7 +185,8 @@ func TestWritersAndSearches(t *testing.T) {
 			}
 			c.pass(releasedMarkTTL)
 		}
-		if c.tidy(); t.Failed() {
+		c.tidy()
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}

@@ -63,7 +63,8 @@ func TestSearch(t *testing.T) {
 			if !ok {
 				t.Fatalf("%v, %+v:\n got %v\nwant %v", layout, q, names(got), names(want))
 			}
-			if found += n; m.requests > 1000 {
+			found += n
+			if m.requests > 1000 {
 				t.Errorf("%v, %+v takes %d requests", layout, q, m.requests)
 			}
 		}

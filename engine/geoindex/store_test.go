@@ -105,7 +105,8 @@ func (m *tables) mutate(table map[string]proto.KeyValue, args []byte) *proto.Che
 	for range req.Mutations.N {
 		change := list.Mutation()
 		raw := Key{req.HashKey, change.SortKey}.raw()
-		if delete(table, string(raw)); change.Op == proto.MutatePut {
+		delete(table, string(raw))
+		if change.Op == proto.MutatePut {
 			table[string(raw)] = proto.KeyValue{Key: raw, Value: change.Value, Expire: change.Expire, HasExpire: true}
 		}
 	}

@@ -22,7 +22,8 @@ func TestPulse(t *testing.T) {
 	}
 	refused, broken := permanentError{errors.New("refused")}, errors.New("broken")
 	for _, c := range []struct{ err, want error }{{broken, broken}, {nil, nil}, {broken, broken}, {refused, nil}} {
-		if recordActivity(ctx, tried(c.err)); pulse.Err() != c.want {
+		recordActivity(ctx, tried(c.err))
+		if pulse.Err() != c.want {
 			t.Errorf("after %v: %v", c.err, pulse.Err())
 		}
 	}

@@ -74,7 +74,8 @@ func TestS3ChecksCertificatesByTheGivenClock(t *testing.T) {
 	if _, err := openWithClock(t, settings, afterExpiry).List(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("after the certificate's expiry: %v", err)
 	}
-	if _, err := openWithClock(t, settings, 0).List(t.Context(), ""); proxy.count() == 0 {
+	_, err := openWithClock(t, settings, 0).List(t.Context(), "")
+	if proxy.count() == 0 {
 		t.Errorf("no request arrived at the present time: %v", err)
 	}
 }

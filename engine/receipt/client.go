@@ -110,13 +110,15 @@ func (c *client) find(seq uint64) *record {
 
 // put adds or replaces a record.
 func (c *client) put(e *entry, s state) {
-	if c.newest = max(c.newest, e.issued); e.seq <= c.acked {
+	c.newest = max(c.newest, e.issued)
+	if e.seq <= c.acked {
 		return
 	}
 	i, found := c.search(e.seq)
 	if !found {
 		c.makeRoom()
-		if c.records = append(c.records, record{seq: e.seq}); i < len(c.live())-1 {
+		c.records = append(c.records, record{seq: e.seq})
+		if i < len(c.live())-1 {
 			live := c.live()
 			copy(live[i+1:], live[i:])
 			live[i] = record{seq: e.seq}
@@ -130,7 +132,8 @@ func (c *client) put(e *entry, s state) {
 		}
 		c.omit(r)
 	}
-	if r.omitted = e.omitted; len(e.reply) <= len(r.small) {
+	r.omitted = e.omitted
+	if len(e.reply) <= len(r.small) {
 		r.smallLen = uint8(copy(r.small[:], e.reply))
 	} else {
 		r.large = bytes.Clone(e.reply)
@@ -187,7 +190,8 @@ func (c *client) dropOldest() {
 		}
 		c.omit(&live[i])
 	}
-	if c.first += n; breaksChain {
+	c.first += n
+	if breaksChain {
 		c.removeLocal(0)
 	}
 	c.shrink()
@@ -247,7 +251,8 @@ func (c *client) removeLocal(from uint64) {
 		}
 		return r.state == local
 	})
-	if c.records = c.records[:c.first+i+len(kept)]; from <= c.firstLocal {
+	c.records = c.records[:c.first+i+len(kept)]
+	if from <= c.firstLocal {
 		c.firstLocal = 0
 	}
 }

@@ -48,7 +48,8 @@ func appendKey(dst []byte, key clientKey) []byte {
 }
 
 func (e *entry) appendResult(dst []byte) []byte {
-	if dst = binary.AppendUvarint(dst, uint64(e.issued)); e.omitted {
+	dst = binary.AppendUvarint(dst, uint64(e.issued))
+	if e.omitted {
 		return append(dst, 0)
 	}
 	return append(binary.AppendUvarint(dst, uint64(len(e.reply))+1), e.reply...)
@@ -76,7 +77,8 @@ func (d *decoder) next() bool {
 }
 
 func (d *decoder) readKey() {
-	if b := d.take(8); !d.failed {
+	b := d.take(8)
+	if !d.failed {
 		d.client = binary.LittleEndian.Uint64(b)
 	}
 	d.user = d.take(d.number())

@@ -140,7 +140,8 @@ type Loader struct {
 // Load starts to load a snapshot.
 func (t *Table) Load(snapshot []byte) *Loader {
 	l := &Loader{table: t, resets: t.purges.reset, d: decoder{rest: snapshot}}
-	if horizon := int64(l.d.number()); !Planted(RestoreWithoutHorizon) {
+	horizon := int64(l.d.number())
+	if !Planted(RestoreWithoutHorizon) {
 		t.Forget(horizon)
 	}
 	l.left = l.d.number()

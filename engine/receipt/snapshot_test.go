@@ -75,7 +75,8 @@ func TestResetSpoilsACopy(t *testing.T) {
 	g := filled(5000, 1)
 	p := g.primary.Copy(g.decree)
 	p.Step()
-	if g.primary.Reset(); !p.Step() || p.Complete() {
+	g.primary.Reset()
+	if !p.Step() || p.Complete() {
 		t.Error("the copy went on, although the horizon was cleared")
 	}
 }
@@ -88,7 +89,8 @@ func TestClientsAreDroppedInSteps(t *testing.T) {
 	}
 	g.secondary.Budget.Sweep(1)
 	for left := clients - maxSwept; left >= 0; left -= maxSwept {
-		if g.secondary.Budget.Sweep(int64(time.Hour)); g.secondary.Len() != left {
+		g.secondary.Budget.Sweep(int64(time.Hour))
+		if g.secondary.Len() != left {
 			t.Errorf("a sweep has left %d clients, want %d", g.secondary.Len(), left)
 		}
 	}

@@ -283,7 +283,8 @@ func (t *Table) drop(c *client) {
 	if t.users[c.key.user]--; t.users[c.key.user] == 0 {
 		delete(t.users, c.key.user)
 	}
-	if delete(t.clients, c.key); len(t.clients) == 0 {
+	delete(t.clients, c.key)
+	if len(t.clients) == 0 {
 		t.clients = nil // a map does not shrink
 	}
 	if t.recent == c {

@@ -152,7 +152,8 @@ func TestChainOfLocalReceiptsHasNoGap(t *testing.T) {
 	repeated.write("", id(7, 1), nil)
 	rejected.primary.Withdraw(nil)
 	for _, g := range []*group{repeated, rejected, evicted} {
-		if expect(t, &g.primary, "", successor(3), Early, ""); g.primary.Budget.Stats().Bytes > 1000 {
+		expect(t, &g.primary, "", successor(3), Early, "")
+		if g.primary.Budget.Stats().Bytes > 1000 {
 			t.Errorf("stats %+v", g.primary.Budget.Stats())
 		}
 	}
@@ -192,7 +193,8 @@ func TestEvictionNeverRepeatsAWrite(t *testing.T) {
 			w.Acked = w.Seq - min(w.Seq, 1+rng.Uint64N(200))
 			original, executed := replies[key]
 			v, r := g.primary.Check(user, w, now)
-			switch verdicts[v]++; {
+			verdicts[v]++
+			switch {
 			case v == Execute && !executed:
 				replies[key] = bytes.Repeat([]byte{byte(step)}, rng.IntN(100))
 				g.write(user, w, replies[key])
@@ -209,7 +211,8 @@ func TestEvictionNeverRepeatsAWrite(t *testing.T) {
 				t.Fatalf("seed %d: stats %+v with a limit of %d", seed, s, limit)
 			}
 		}
-		if g.primary.Reset(); g.primary.Budget.Stats().Bytes != 0 {
+		g.primary.Reset()
+		if g.primary.Budget.Stats().Bytes != 0 {
 			t.Fatalf("seed %d: an empty table has %+v", seed, g.primary.Budget.Stats())
 		}
 	}

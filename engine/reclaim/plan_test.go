@@ -166,7 +166,8 @@ func TestShortLivedRecordsAreRarelyCopied(t *testing.T) {
 				f.Samples[i].Expire = stored[(2*i+1)*len(stored)/(2*len(f.Samples))]
 			}
 			s := surveyOf(Run{f})
-			if s.Now = now; s.Plan().Step != nil {
+			s.Now = now
+			if s.Plan().Step != nil {
 				stored = slices.DeleteFunc(stored, func(expiry uint32) bool { return expiry <= now })
 				copied += len(stored)
 			}

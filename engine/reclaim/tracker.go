@@ -58,7 +58,8 @@ func (t *Tracker) Look(now time.Time, m Marks) bool {
 	}
 	t.marks = m
 	quiet := now.Sub(t.written) >= quietTime
-	if t.lookAt = now.Add(Tick); quiet {
+	t.lookAt = now.Add(Tick)
+	if quiet {
 		t.lookAt = now.Add(idleTick)
 	}
 	if !t.inRound && !t.served && (quiet || now.Sub(t.changed) >= slowTime) {

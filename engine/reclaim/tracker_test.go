@@ -22,13 +22,15 @@ func newTrackedStore(s *Survey) *trackedStore {
 // run returns the times of the steps. take runs a step, and reports whether it has failed.
 func (s *trackedStore) run(d time.Duration, writing bool, take func(*Step) (failed bool)) (steps []time.Duration) {
 	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(time.Second) {
-		if s.survey.Now++; writing {
+		s.survey.Now++
+		if writing {
 			s.marks.Writes++
 		}
 		if !s.tracker.Due(s.now) {
 			continue
 		}
-		if s.looks++; !s.tracker.Look(s.now, s.marks) {
+		s.looks++
+		if !s.tracker.Look(s.now, s.marks) {
 			continue
 		}
 		s.surveys++

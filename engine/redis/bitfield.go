@@ -91,7 +91,8 @@ func (op *fieldOp) parse(words [][]byte) (errText string) {
 	}
 	digits, scaled := bytes.CutPrefix(words[1], []byte("#"))
 	op.offset, ok = strictInt(digits)
-	if ok = ok && op.offset >= 0 && op.offset < 8*keystore.MaxChunked; scaled {
+	ok = ok && op.offset >= 0 && op.offset < 8*keystore.MaxChunked
+	if scaled {
 		op.offset *= op.width
 	}
 	if !ok || op.offset >= 8*keystore.MaxChunked {

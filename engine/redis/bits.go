@@ -51,7 +51,8 @@ func setbit(c *call) {
 		if !c.prepare(s, at/8+1) {
 			return
 		}
-		if b[0] &^= mask; set {
+		b[0] &^= mask
+		if set {
 			b[0] |= mask
 		}
 		s.WriteAt([]byte{b[0]}, at/8)
@@ -96,7 +97,8 @@ func (c *call) bitSpan(i int, n int64) (from, to int64, ok bool) {
 		return 0, 0, false
 	}
 	size := n * 8 / unit
-	if to = size - 1; len(c.words) > i+1 {
+	to = size - 1
+	if len(c.words) > i+1 {
 		if to, ok = c.intAt(i + 1); !ok {
 			return 0, 0, false
 		}
@@ -136,7 +138,8 @@ func bitcount(c *call) {
 	s.Parts(from/8, (to+8)/8, func(at int64, part []byte) bool {
 		c.Charge(len(part) / keystore.BytesPerUnit)
 		last := len(part) - 1
-		if n += bits.OnesCount8(part[0] & maskAt(at, from, to)); last > 0 {
+		n += bits.OnesCount8(part[0] & maskAt(at, from, to))
+		if last > 0 {
 			n += countOnes(part[1:last]) + bits.OnesCount8(part[last]&maskAt(at+int64(last), from, to))
 		}
 		return true

@@ -46,7 +46,8 @@ func (b *bench) getView(raw []byte) (v engine.Value, exist bool, err error) {
 	var gets engine.GetBatch
 	gets.Add(raw)
 	view := keystore.NativeView(b.store, &b.env)
-	if view.MultiGet(&gets, engine.TierCache); gets.Outcome(0) == engine.WouldBlock {
+	view.MultiGet(&gets, engine.TierCache)
+	if gets.Outcome(0) == engine.WouldBlock {
 		view.MultiGet(&gets, engine.TierAll)
 	}
 	v, exist = b.live(gets.Outcome(0), gets.Value(0))

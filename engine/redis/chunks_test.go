@@ -45,7 +45,8 @@ func TestOnlyChangesInPlaceDivideAString(t *testing.T) {
 		{"set k " + longText, false}, {"getbit k 1", false}, {"expire k 100", false}, {"setbit k 1 1", true}, {"persist k", true},
 		{"set k " + longText, false}, {"del k", false}, {"setrange k 4095 a", false}, {"append k a", true}, {"getset k 1", false},
 	} {
-		if b.do(step.line); b.isChunked("k") != step.chunked {
+		b.do(step.line)
+		if b.isChunked("k") != step.chunked {
 			t.Errorf("%.20s: in chunks: %v", step.line, !step.chunked)
 		}
 	}
@@ -108,7 +109,8 @@ func TestWorkOnAStringDoesNotGrowWithIt(t *testing.T) {
 			b := newBench(t)
 			b.command("append", "k", strings.Repeat("a", size))
 			b.do(line)
-			if costs[i] = fmt.Sprint(b.work.Spent, b.work.Writes()); b.work.Size() > 1200 {
+			costs[i] = fmt.Sprint(b.work.Spent, b.work.Writes())
+			if b.work.Size() > 1200 {
 				t.Errorf("%s writes %d bytes", line, b.work.Size())
 			}
 		}
@@ -127,7 +129,8 @@ func TestExpiryOfAStringInChunks(t *testing.T) {
 		t.Errorf("before the expiry: %q", got)
 	}
 	b.script("wait 1\nexists k => :0\ngetbit k 800000 => :0")
-	if b.reap(1); !strings.Contains(b.notified(), "expired") {
+	b.reap(1)
+	if !strings.Contains(b.notified(), "expired") {
 		t.Errorf("no notification: %q", b.notified())
 	}
 	b.env.DefaultTTL = 100
@@ -141,7 +144,8 @@ func TestDeletionOfALargeStringIsLeftToTheBackground(t *testing.T) {
 		b := newClockedBench(t)
 		b.command("append", "k", strings.Repeat("\xff", 1100<<10))
 		b.do("set {k}other v")
-		if b.do(line); b.work.Writes() > 10 {
+		b.do(line)
+		if b.work.Writes() > 10 {
 			t.Errorf("%s writes %d records", line, b.work.Writes())
 		}
 		b.do("set k \"\"")
@@ -158,10 +162,12 @@ func TestWatchNoticesEveryChangeOfAStringInChunks(t *testing.T) {
 	b.command("append", "k", longText)
 	for _, line := range []string{"setbit k 70000 1", "setrange k 9000 a", "append k a", "expire k 100", "del k"} {
 		before := b.do("watched k")
-		if b.do("getrange k 0 9999"); b.do("watched k") != before {
+		b.do("getrange k 0 9999")
+		if b.do("watched k") != before {
 			t.Errorf("a read changes the digest")
 		}
-		if b.do(line); b.do("watched k") == before {
+		b.do(line)
+		if b.do("watched k") == before {
 			t.Errorf("%s is not noticed", line)
 		}
 	}
@@ -222,7 +228,8 @@ func TestLaterChangeOfAStringBeatsItsDeletionInAnotherCluster(t *testing.T) {
 		all.advance(10)
 		all[1].do("append k !")
 		all.settle()
-		if all.requireEqual(line, "k"); all[0].command("get", "k")[0] != longText+"!" {
+		all.requireEqual(line, "k")
+		if all[0].command("get", "k")[0] != longText+"!" {
 			t.Errorf("%s: the string has %s bits", line, all[0].do("bitcount k"))
 		}
 	}
@@ -238,7 +245,8 @@ func TestClustersAgreeOnStringsInChunks(t *testing.T) {
 			all[i].env.RedisChunkAbove = 16
 			all[i].do(line)
 			history = append(history, fmt.Sprint(i, ": ", line))
-			switch all.advance(3); r.IntN(6) {
+			all.advance(3)
+			switch r.IntN(6) {
 			case 0:
 				all[i].sendTo(all[1-i])
 				history = append(history, "send")

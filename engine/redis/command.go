@@ -37,7 +37,8 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
 	w.beginAccess(req.Tracker)
 	w.Out.V3 = req.V3
-	if w.memory.newClaim = w.Env.NewClaim; w.Env.NewClaim != nil && !w.ReadOnly && !w.OnLoop() {
+	w.memory.newClaim = w.Env.NewClaim
+	if w.Env.NewClaim != nil && !w.ReadOnly && !w.OnLoop() {
 		w.Room = &w.memory
 	}
 	defer w.memory.release()
@@ -78,7 +79,8 @@ func (w *Work) transaction(commands []byte) {
 			return
 		}
 		if words := w.parser.Words; len(words) == 3 && string(words[0]) == Watched {
-			if count--; !w.Unmodified(words[1], words[2]) {
+			count--
+			if !w.Unmodified(words[1], words[2]) {
 				w.Out.NullArray()
 				return
 			}

@@ -64,7 +64,8 @@ func (s *site) receive(args []byte) {
 	w.Env, w.Store, w.Tier = &s.env, s.store, engine.TierAll
 	stored, ready := w.Receive(args, s.env.TimestampUS)
 	var batch engine.BatchBuilder
-	if w.Flush(&batch); !ready {
+	w.Flush(&batch)
+	if !ready {
 		s.apply(&batch)
 		s.receive(args)
 		return
@@ -102,7 +103,8 @@ func (all sites) settle() {
 		}
 		idle++
 		for i, s := range all {
-			if s.reapAll(); s.env.Sends && s.sendTo(all[1-i]) {
+			s.reapAll()
+			if s.env.Sends && s.sendTo(all[1-i]) {
 				idle = 0
 			}
 		}
@@ -174,7 +176,8 @@ func TestLargeValuesAreDefendedInSeveralWrites(t *testing.T) {
 	all.advance(10_000)
 	all[0].reapAll()
 	all[1].logged = func(b *engine.BatchBuilder) {
-		if all[1].collect(b); b.Len() > 3<<20 {
+		all[1].collect(b)
+		if b.Len() > 3<<20 {
 			t.Errorf("a mutation has %d bytes", b.Len())
 		}
 	}
@@ -251,7 +254,8 @@ func (s *site) copyTo(other *site, all sites) {
 	records := s.liveRecords()
 	s.outbox = nil
 	for i, r := range records {
-		if batch.Put(r.raw, r.Expire, r.Timetag, r.User); i%400 == 0 || i == len(records)-1 || bytes.HasSuffix(r.raw, []byte("\x00h")) {
+		batch.Put(r.raw, r.Expire, r.Timetag, r.User)
+		if i%400 == 0 || i == len(records)-1 || bytes.HasSuffix(r.raw, []byte("\x00h")) {
 			s.collect(&batch)
 			batch.Reset()
 			s.sendTo(other)
@@ -314,7 +318,8 @@ func TestReapPassesAnyNumberOfTombstones(t *testing.T) {
 		}
 	}
 	b.apply(&batch)
-	if b.reap(3); len(b.liveRecords()) > 0 {
+	b.reap(3)
+	if len(b.liveRecords()) > 0 {
 		t.Error("the expired stream is left")
 	}
 }
@@ -356,7 +361,8 @@ func TestClustersConvergeOnWellFormedKeys(t *testing.T) {
 			case len(s.outbox) > 0: // out of order, and perhaps twice
 				at := r.IntN(len(s.outbox))
 				step = fmt.Sprint("send ", at)
-				if all[1-i].receive(s.outbox[at]); op > 17 {
+				all[1-i].receive(s.outbox[at])
+				if op > 17 {
 					s.outbox = slices.Delete(s.outbox, at, at+1)
 				}
 			}

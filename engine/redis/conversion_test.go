@@ -139,7 +139,8 @@ func TestRestoredKeyIsProlongedWithoutBackgroundWork(t *testing.T) {
 		b.plant("source", as, unconvertible, 0)
 		payload := string(b.onKey("dump", "source").Text)
 		b.onKey("restore", "k", "5000", payload)
-		if b.script("persist k => :1"); b.cost() > 8 {
+		b.script("persist k => :1")
+		if b.cost() > 8 {
 			t.Errorf("%v: PERSIST costs %d records", as, b.cost())
 		}
 		b.outlive(10)

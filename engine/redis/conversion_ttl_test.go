@@ -28,7 +28,8 @@ func TestCompactionsLeaveCollectionsAlone(t *testing.T) {
 		if err := b.store.Compact(engine.CompactOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if b.script("wait 2000\nexists string => :0"); len(b.liveRecords()) != before {
+		b.script("wait 2000\nexists string => :0")
+		if len(b.liveRecords()) != before {
 			t.Errorf("%+v: %d of %d records are left", o, len(b.liveRecords()), before)
 		}
 	}

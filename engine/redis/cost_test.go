@@ -75,7 +75,8 @@ func (b *bench) wideRequest(s costSample, n int) *proto.RedisRequest {
 // evaluateOnly evaluates a request that must succeed, and stores nothing.
 func (b *bench) evaluateOnly(req *proto.RedisRequest) {
 	b.t.Helper()
-	if b.work.Evaluate(req); b.work.Err != nil || bytes.HasPrefix(b.work.Out.B, []byte("-")) {
+	b.work.Evaluate(req)
+	if b.work.Err != nil || bytes.HasPrefix(b.work.Out.B, []byte("-")) {
 		b.t.Fatalf("%.60q: %.100q, %v", req.Commands, b.work.Out.B, b.work.Err)
 	}
 }
@@ -106,7 +107,8 @@ func TestCostIsLinear(t *testing.T) {
 		// The budget is charged for a batch of rows at a time.
 		w, req := &benches[10*n].work, benches[10*n].wideRequest(s, 10*n)
 		w.Tier, w.Budget = engine.TierCache, 100
-		if w.Evaluate(req); w.Blocked != (wideUnits > w.Budget) || w.Spent > w.Budget+2*wantMaxRows {
+		w.Evaluate(req)
+		if w.Blocked != (wideUnits > w.Budget) || w.Spent > w.Budget+2*wantMaxRows {
 			t.Errorf("%s: on the loop it spends %d of %d units; blocked: %v", s.text, w.Spent, wideUnits, w.Blocked)
 		}
 	}

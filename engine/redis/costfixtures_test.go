@@ -141,7 +141,8 @@ func (c *countingStore) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 	c.Reader.MultiGet(b, tier)
 	c.lookups += b.Len()
 	for i := range b.Len() {
-		if c.read.records++; b.Outcome(i) == engine.Found {
+		c.read.records++
+		if b.Outcome(i) == engine.Found {
 			c.read.bytes += len(b.Key(i)) + len(b.Value(i))
 		}
 	}

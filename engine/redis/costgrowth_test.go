@@ -214,7 +214,8 @@ func (k subject) allows(s costSample, u usage, exceptions map[Exceptions]Excepti
 		for bit, e := range exceptions {
 			fits := e.Size == 0 || e.Reads == OneStep || k.n <= e.Size
 			if cmd.Except&bit != 0 && fits && (e.Kind == keystore.KindNone || e.Kind == k.kind) {
-				if read = read.plus(k.excess(e.Reads, e.Size)); e.Writes {
+				read = read.plus(k.excess(e.Reads, e.Size))
+				if e.Writes {
 					written = written.plus(k.excess(e.Reads, e.Size))
 				}
 			}
@@ -242,7 +243,8 @@ func eachClaim(cmd *Command, visit func(claim, map[Exceptions]Exception)) {
 	for bit, e := range CostExceptions {
 		for part, weaken := range weakenings {
 			weaker := e
-			if weaken(&weaker); cmd.Except&bit != 0 && weaker != e {
+			weaken(&weaker)
+			if cmd.Except&bit != 0 && weaker != e {
 				others := maps.Clone(CostExceptions)
 				others[bit] = weaker
 				c := claim{cmd.Name, bit, part}

@@ -52,7 +52,8 @@ func resolveCursor(word []byte) []byte {
 func (c *call) replyCursor(position []byte) {
 	nested := c.Depth() > 1 || len(c.Out.B) > 0
 	if string(position) != keystore.FirstCursor {
-		if id := elementCursors.Put(position); nested {
+		id := elementCursors.Put(position)
+		if nested {
 			position = strconv.AppendUint(nil, id, 10)
 		}
 	}

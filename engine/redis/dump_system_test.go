@@ -92,7 +92,8 @@ func TestMutatedPayloadsGiveAnErrorOrASoundKey(t *testing.T) {
 			value[at] = []byte{value[at] ^ 1<<r.IntN(8), value[at] + 1, byte(r.IntN(29)), 0x80, 0x81, 0xc3, 0xff}[r.IntN(7)]
 		}
 		b = newClockedBench(t)
-		if reply := b.command("restore", "k", 0, unchecked(string(value))); !b.work.Idle() {
+		reply := b.command("restore", "k", 0, unchecked(string(value)))
+		if !b.work.Idle() {
 			accepted++
 			b.mustBeSound(t, value)
 		} else if len(b.liveRecords()) > 0 {

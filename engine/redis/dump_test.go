@@ -100,7 +100,8 @@ func TestRestoreOfExpiredFieldsLeavesNoKey(t *testing.T) {
 	b.script("set k old => +OK")
 	expired := unchecked("\x18\x01" + strings.Repeat("\x00", 7) + "\x01\x01\x01f\x01v")
 	b.script("restore k 0 " + quoted(expired) + " replace => +OK")
-	if b.reapAll(); len(b.liveRecords()) > 0 {
+	b.reapAll()
+	if len(b.liveRecords()) > 0 {
 		t.Errorf("%q is left", b.liveRecords()[0].raw)
 	}
 }
@@ -111,7 +112,8 @@ func TestRestoreNotifies(t *testing.T) {
 	for _, step := range [][2]string{
 		{"0 P", "new k, restore k"}, {"0 P", ""}, {"900 P replace", "new k, restore k"}, {"1 P replace absttl", "del k"}, {"1 P absttl", ""},
 	} {
-		if b.doSingle("restore k " + strings.Replace(step[0], "P", payload, 1)); b.notified() != step[1] {
+		b.doSingle("restore k " + strings.Replace(step[0], "P", payload, 1))
+		if b.notified() != step[1] {
 			t.Errorf("%s: want %q", step[0], step[1])
 		}
 	}

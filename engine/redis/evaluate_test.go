@@ -263,7 +263,8 @@ func TestNotInMemory(t *testing.T) {
 		w := &cold.work
 		w.Env, w.Store, w.Tier = &cold.env, cold.store, engine.TierCache
 		w.Budget = 1 + r.IntN(100)
-		if w.Evaluate(req); w.Blocked {
+		w.Evaluate(req)
+		if w.Blocked {
 			w.Tier = engine.TierAll
 			w.Evaluate(req)
 		}

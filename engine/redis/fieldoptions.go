@@ -109,7 +109,8 @@ func hgetex(c *call) {
 	c.Out.Array(len(o.fields))
 	for _, name := range o.fields {
 		v, exist := k.Field(name)
-		switch c.stringOrNull(v.User, exist); {
+		c.stringOrNull(v.User, exist)
+		switch {
 		case !exist || !o.given:
 		case o.past:
 			k.RemoveField(name)
@@ -146,7 +147,8 @@ func hsetex(c *call) {
 	}
 	edits := c.Edits()
 	for i := 0; i < len(o.fields); i += 2 {
-		switch name, value := o.fields[i], o.fields[i+1]; {
+		name, value := o.fields[i], o.fields[i+1]
+		switch {
 		case o.past:
 			k.RemoveField(name)
 		case o.given:

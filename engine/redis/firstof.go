@@ -18,7 +18,8 @@ func firstOf(c *call) {
 	for _, name := range c.words[2:] {
 		c.run([][]byte{c.words[1], name})
 		text := bytes.Clone(c.Out.B[at:])
-		if c.Out.B = c.Out.B[:at]; len(text) > 0 && !Empty(text) {
+		c.Out.B = c.Out.B[:at]
+		if len(text) > 0 && !Empty(text) {
 			c.Out.B = append(c.Out.B, WithKey(name, text)...)
 			return
 		}

@@ -118,7 +118,8 @@ func (c *call) install(all []library, p policy) bool {
 			c.fail("ERR Library " + l.name + " already exists")
 			return false
 		}
-		if names[l.name] = true; stored.Source(l.name) != nil {
+		names[l.name] = true
+		if stored.Source(l.name) != nil {
 			replaced[l.name] = true
 		}
 	}
@@ -150,7 +151,8 @@ func (c *call) install(all []library, p policy) bool {
 func loadLibrary(c *call, args [][]byte) {
 	p, last := appendPolicy, len(args)-1
 	for _, option := range args[:last] {
-		if p = replacePolicy; !isWord(option, "replace") {
+		p = replacePolicy
+		if !isWord(option, "replace") {
 			c.fail("ERR Unknown option given: " + string(option))
 			return
 		}
@@ -177,7 +179,8 @@ func restoreLibraries(c *call, args [][]byte) {
 			return
 		}
 	}
-	if c.LeaveLoop(); c.Stopped() { // a short payload may expand greatly
+	c.LeaveLoop()
+	if c.Stopped() { // a short payload may expand greatly
 		return
 	}
 	switch sources, err := rdb.DecodeLibraries(args[0]); {
@@ -263,7 +266,8 @@ func (c *call) describeLibrary(l library, withCode bool) {
 		w.Map(3)
 		w.Text("name")
 		w.Text(f.Name)
-		if w.Text("description"); f.Description != nil {
+		w.Text("description")
+		if f.Description != nil {
 			w.Text(*f.Description)
 		} else {
 			w.Null()

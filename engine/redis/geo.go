@@ -106,7 +106,8 @@ func geosearch(c *call) {
 	}
 	members := make([]keystore.Scored, len(results))
 	for i, r := range results {
-		if members[i] = (keystore.Scored{Name: r.Hash, Score: float64(GeoScore(r.Point))}); q.storeDist {
+		members[i] = (keystore.Scored{Name: r.Hash, Score: float64(GeoScore(r.Point))})
+		if q.storeDist {
 			members[i].Score = r.Distance / q.metres
 		}
 	}

@@ -51,7 +51,8 @@ func matchStart(pattern, name []byte) (read, n int) {
 			return read, -1
 		}
 		size, ok := matchOne(pattern[read:], name[n])
-		if read += size; !ok {
+		read += size
+		if !ok {
 			return read, -1
 		}
 	}
@@ -96,7 +97,8 @@ func (s globSegment) index(name []byte, steps *int) int {
 			return s.indexByMasks(name, at, steps)
 		}
 		read, n := matchStart(s.text, name[at:])
-		if *steps += read; n >= 0 {
+		*steps += read
+		if n >= 0 {
 			return at
 		}
 	}
@@ -118,7 +120,8 @@ func (s globSegment) indexByMasks(name []byte, from int, steps *int) int {
 		for i, mask := range masks[c] {
 			state[i], carry = (state[i]<<1|carry)&mask, state[i]>>63
 		}
-		if *steps += len(state); state[last/64]>>(last%64)&1 != 0 {
+		*steps += len(state)
+		if state[last/64]>>(last%64)&1 != 0 {
 			return at - last
 		}
 	}
@@ -129,7 +132,8 @@ func (s globSegment) mask(c byte, words int) []uint64 {
 	mask := make([]uint64, words)
 	for i, text := 0, s.text; len(text) > 0; i++ {
 		size, ok := matchOne(text, c)
-		if text = text[size:]; ok {
+		text = text[size:]
+		if ok {
 			mask[i/64] |= 1 << (i % 64)
 		}
 	}

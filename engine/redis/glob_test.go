@@ -43,7 +43,8 @@ func TestMatchAgreesWithItsDefinition(t *testing.T) {
 			name = random(40, "a", "a", "a", "b", "c")
 		}
 		want := matchByDefinition(pattern, name)
-		if outcomes[want]++; Match(pattern, name) != want {
+		outcomes[want]++
+		if Match(pattern, name) != want {
 			t.Fatalf("%q against %q: want %v", pattern, name, want)
 		}
 	}

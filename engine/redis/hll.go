@@ -31,7 +31,8 @@ func (c *call) asHLL(name []byte) (k hll, ok bool) {
 	if k.Str, ok = c.asString(name); !ok || k.Kind() == keystore.KindNone {
 		return k, ok
 	}
-	if k.ReadAt(k.header[:], 0); k.Len() > keystore.MaxString || !isHLL(k.header[:], k.Len()) {
+	k.ReadAt(k.header[:], 0)
+	if k.Len() > keystore.MaxString || !isHLL(k.header[:], k.Len()) {
 		c.fail("WRONGTYPE Key is not a valid HyperLogLog string value.")
 		return k, false
 	}
@@ -46,7 +47,8 @@ func (k *hll) addInPlace(elements [][]byte) (changed bool) {
 	for _, element := range elements {
 		var group denseGroup
 		at, rank := registerOf(element)
-		if k.ReadAt(group[:], groupOffset(at)); !group.raise(at, rank) {
+		k.ReadAt(group[:], groupOffset(at))
+		if !group.raise(at, rank) {
 			continue
 		}
 		if !changed {
@@ -55,7 +57,8 @@ func (k *hll) addInPlace(elements [][]byte) (changed bool) {
 		changed = true
 		k.WriteAt(bytes.Clone(group[:]), groupOffset(at))
 	}
-	if last := k.header[hllHeader-1]; changed {
+	last := k.header[hllHeader-1]
+	if changed {
 		if last&hllStale == 0 {
 			k.WriteAt([]byte{last | hllStale}, hllHeader-1)
 		}
@@ -78,7 +81,8 @@ func (k *hll) store(h *sketch) {
 // mergeHLLs adds an open key and the named ones to h. If it returns false, an error was replied.
 func (c *call) mergeHLLs(h *sketch, k hll, others [][]byte) (ok bool) {
 	for i := 0; ; i++ {
-		if c.Charge(costSketch); k.Kind() != keystore.KindNone && !h.merge(k.Bytes()) {
+		c.Charge(costSketch)
+		if k.Kind() != keystore.KindNone && !h.merge(k.Bytes()) {
 			c.fail("INVALIDOBJ Corrupted HLL object detected")
 			return false
 		}

@@ -22,7 +22,8 @@ func TestDenseHyperLogLogIsChangedInPlace(t *testing.T) {
 			words, changed := []any{"pfadd", "h"}, 0
 			for range []int{1, fewAdditions, 100}[r.IntN(3)] {
 				e := element(r.IntN(10_000))
-				if words = append(words, e); want.add([]byte(e)) {
+				words = append(words, e)
+				if want.add([]byte(e)) {
 					changed = 1
 				}
 			}

@@ -142,7 +142,8 @@ func (h *sketch) appendSparse(s []byte) []byte {
 		for n < len(r) && r[n] == value && (value == 0 || n < 4) {
 			n++
 		}
-		switch r = r[n:]; {
+		r = r[n:]
+		switch {
 		case value > hllMaxSparseValue:
 			return nil
 		case value > 0:

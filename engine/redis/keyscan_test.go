@@ -62,7 +62,8 @@ func (b *bench) mixedKeys(r *rand.Rand, n int) (names []string) {
 		if slices.Contains(names, name) {
 			continue
 		}
-		if names = append(names, name); r.IntN(2) == 0 && name != "a" && name != "db" {
+		names = append(names, name)
+		if r.IntN(2) == 0 && name != "a" && name != "db" {
 			b.onKey("set", name, "v")
 			continue
 		}

@@ -52,7 +52,8 @@ func TestLargeKeysCostLittle(t *testing.T) {
 func TestHugeKeyIsNotCopied(t *testing.T) {
 	b := newClockedBench(t)
 	b.nativePut("k", 0, "\x00h", "set 10000000", "m", "")
-	if b.script("rename k {k}x => -ERR " + keystore.ErrTooManyElements.Error() + "\nscard k => :10000000"); len(b.liveRecords()) != 2 {
+	b.script("rename k {k}x => -ERR " + keystore.ErrTooManyElements.Error() + "\nscard k => :10000000")
+	if len(b.liveRecords()) != 2 {
 		t.Error("the refused command has written")
 	}
 }
@@ -89,7 +90,8 @@ func TestHashWithLargeValues(t *testing.T) {
 	if got := len(b.command("hkeys", "k")); seen != 70 || got != 70 {
 		t.Errorf("hscan found %d fields and hkeys %d", seen, got)
 	}
-	if b.script("expire k 100 => :1"); b.work.Size() > 1<<10 {
+	b.script("expire k 100 => :1")
+	if b.work.Size() > 1<<10 {
 		t.Errorf("expire wrote %d bytes", b.work.Size())
 	}
 	b.script("hlen k => :70\ndel k => :1")
@@ -118,12 +120,14 @@ func TestNewKeyAvoidsTheTombstonesOfALargeOne(t *testing.T) {
 	b.plant("k", keystore.KindSet, wantManyTombstones, 0)
 	b.script("del k => :1\nreap")
 	for _, line := range []string{"exists k", "hset k f v", "hgetall k", "del k", "sadd k m", "smembers k", "del k"} {
-		if b.do(line); b.work.Visited() > 8 {
+		b.do(line)
+		if b.work.Visited() > 8 {
 			t.Errorf("%s passes %d records", line, b.work.Visited())
 		}
 	}
 	b.advance((engine.TombstoneLife + wantSweepTime).Milliseconds())
-	if b.reapAll(); len(b.liveRecords()) > 0 {
+	b.reapAll()
+	if len(b.liveRecords()) > 0 {
 		t.Error("records are left")
 	}
 }
@@ -159,11 +163,13 @@ func TestOnlyTheWritingClusterReaps(t *testing.T) {
 	b.add("k", keystore.KindSet, 0, 2000, 0)
 	b.script("expire k 10 => :1\nwait 20000")
 	b.env.ClusterID = 2
-	if b.reapAll(); len(b.liveRecords()) < 2000 {
+	b.reapAll()
+	if len(b.liveRecords()) < 2000 {
 		t.Error("the duplicate has dropped a key whose expiry the source may have extended")
 	}
 	b.advance(engine.TombstoneLife.Milliseconds())
-	if b.reapAll(); len(b.liveRecords()) > 0 {
+	b.reapAll()
+	if len(b.liveRecords()) > 0 {
 		t.Error("the key outlives a source that is gone")
 	}
 }
@@ -178,7 +184,8 @@ func TestQueueSkipsItsTombstones(t *testing.T) {
 		}
 		for i := range 2000 {
 			for _, line := range []string{fmt.Sprintf("zadd q %d job%d", i, i), "zrange q 0 0", "zrangebyscore q -inf +inf", "zpopmin q", "exists q"} {
-				if b.do(line); i > 2*wantBusyRemovals && b.work.Visited() > 8 {
+				b.do(line)
+				if i > 2*wantBusyRemovals && b.work.Visited() > 8 {
 					t.Fatalf("%s passes %d records", line, b.work.Visited())
 				}
 			}

@@ -354,7 +354,8 @@ func TestFormatsAgree(t *testing.T) {
 	plain, extended := newClockedBench(t), newClockedBench(t)
 	names := []string{"t", "{t}a", "{t}b", "{t}c", "{t}g", "{t}h", "{t}names"}
 	for i := range 4000 {
-		if name := names[i/100%len(names)]; i%100 == 0 {
+		name := names[i/100%len(names)]
+		if i%100 == 0 {
 			plain.command("del", name)
 			extended.command("del", name)
 			extended.add(name, collections[r.IntN(4)], 0, wantLargeCount+1, 0)

@@ -15,7 +15,8 @@ func (w *Work) expiryIn(n int64, u unit) (e keystore.Expiry, past, ok bool) {
 		return e, false, false
 	}
 	now, given := w.Now(), n*factor
-	if e.At = given; !u.absolute {
+	e.At = given
+	if !u.absolute {
 		if given > math.MaxInt64-now {
 			return e, false, false
 		}
@@ -33,7 +34,8 @@ func (w *Work) expiryIn(n int64, u unit) (e keystore.Expiry, past, ok bool) {
 func (w *Work) reportExpiry(e keystore.Expiry, u unit, bias int64) int64 {
 	n := e.At
 	if !u.absolute {
-		if n -= w.Now(); e.Coarse {
+		n -= w.Now()
+		if e.Coarse {
 			n -= n % 1000
 		}
 	}

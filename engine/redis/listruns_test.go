@@ -56,7 +56,8 @@ func (m *listModel) changeMiddle() {
 		m.want = slices.Delete(m.want, i, i+1)
 		m.expect(":1", "lrem", "k", 1, pivot)
 	default:
-		if m.recent = m.fresh(); op < 11 {
+		m.recent = m.fresh()
+		if op < 11 {
 			m.recent = "same"
 		}
 		m.want = slices.Insert(m.want, i+op%2, m.recent)
@@ -66,7 +67,8 @@ func (m *listModel) changeMiddle() {
 
 func (m *listModel) changeEnds() {
 	n, i := []int{1, 3, 20}[m.r.IntN(3)], m.r.IntN(len(m.want))
-	switch e := m.fresh(); m.r.IntN(6) {
+	e := m.fresh()
+	switch m.r.IntN(6) {
 	case 0:
 		m.command("lpush", "k", e, e+"x")
 		m.want = slices.Insert(m.want, 0, e+"x", e)
@@ -137,7 +139,8 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 			m.command("expire", "k", ttl)
 		}
 		for step := 1; step <= 2000; step++ {
-			if m.changeMiddle(); step%5 == 0 {
+			m.changeMiddle()
+			if step%5 == 0 {
 				m.changeEnds()
 			}
 			i := m.r.IntN(len(m.want))
@@ -155,7 +158,8 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 			t.Errorf("the list needs version %d, and its head has %d bytes", needed, size)
 		}
 		other := newClockedBench(t)
-		if m.copyKeyTo(other, "k"); other.describe("k") != m.describe("k") {
+		m.copyKeyTo(other, "k")
+		if other.describe("k") != m.describe("k") {
 			t.Error("the copy in pieces differs")
 		}
 		m.expect("+OK", "rename", "k", "{k}2")
@@ -186,7 +190,8 @@ func TestListWithScatteredRemovals(t *testing.T) {
 	m := newListModel(newClockedBench(t), 1, 1)
 	words := []any{"rpush", "k"}
 	for i := range 4000 {
-		if words = append(words, element(i+1)); i%3 == 0 {
+		words = append(words, element(i+1))
+		if i%3 == 0 {
 			words = append(words, "same")
 		}
 		m.want = append(m.want, element(i+1))

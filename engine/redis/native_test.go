@@ -25,7 +25,8 @@ func newNativeClient(t testing.TB) *nativeClient {
 func (c *nativeClient) send(code proto.Code, args []byte) proto.StorageStatus {
 	c.t.Helper()
 	c.work.Env, c.work.Store, c.work.Tier = &c.env, c.store, engine.TierAll
-	if c.write.Evaluate(&c.work, code, args, &c.copies); c.work.Stopped() || c.write.Malformed != nil {
+	c.write.Evaluate(&c.work, code, args, &c.copies)
+	if c.work.Stopped() || c.write.Malformed != nil {
 		c.t.Fatal(c.work.Err, c.write.Malformed)
 	}
 	var batch engine.BatchBuilder
@@ -140,7 +141,8 @@ func TestRawCopyOfKeysIsExact(t *testing.T) {
 		if to.describe("k") != from.describe("k") {
 			t.Errorf("%s: the copy differs", as)
 		}
-		if to.advance(6 * 60_000); to.put(native("k", ""), "v", 0) != proto.StorageNotSupported {
+		to.advance(6 * 60_000)
+		if to.put(native("k", ""), "v", 0) != proto.StorageNotSupported {
 			t.Errorf("%s: the copy stays unprotected", as)
 		}
 		for _, r := range to.liveRecords() {

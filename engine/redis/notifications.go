@@ -124,14 +124,16 @@ func (c notifier) runCommand() {
 	edits, entries := c.Edits(), c.streamEntries()
 	c.cmd.run(c.call)
 	changes := c.Changes()[c.notified:] // without those of the commands that it has run itself
-	if c.notified = len(c.Changes()); c.Edits() == edits {
+	c.notified = len(c.Changes())
+	if c.Edits() == edits {
 		return
 	}
 	// A command may change a key several times. Its last change counts.
 	var keys []keystore.Change
 	index := map[string]int{}
 	for _, ch := range changes {
-		if i, seen := index[string(ch.Name)]; ch.Expired {
+		i, seen := index[string(ch.Name)]
+		if ch.Expired {
 			c.notifyExpiry(ch)
 		} else if seen {
 			keys[i] = ch
@@ -184,7 +186,8 @@ func (c notifier) notifyMove(keys []keystore.Change) bool {
 		c.notify('g', "restore", w[1])
 	case "smove":
 		c.notify('s', "srem", w[1])
-		if sourceDeleted(); len(keys) > 1 {
+		sourceDeleted()
+		if len(keys) > 1 {
 			c.notify('s', "sadd", w[2])
 		}
 	case "rpoplpush":
@@ -234,7 +237,8 @@ func (c notifier) eventName() string {
 		return "zincr"
 	case name == "lmpop", name == "zmpop":
 		keys, _ := strictInt(w[1])
-		if side := w[2+keys]; name == "lmpop" {
+		side := w[2+keys]
+		if name == "lmpop" {
 			return sideLetter(side) + "pop"
 		}
 		return "zpop" + strings.ToLower(string(w[2+keys]))

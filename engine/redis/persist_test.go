@@ -23,7 +23,8 @@ func TestPersistAfterRemovalOfDefaultTTL(t *testing.T) {
 		expectWrites := func(when string, want int) {
 			t.Helper()
 			written = 0
-			if primary.script(persist); written != want {
+			primary.script(persist)
+			if written != want {
 				t.Errorf("%s, %s: %d records written, want %d", persist, when, written, want)
 			}
 		}

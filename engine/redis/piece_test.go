@@ -18,7 +18,8 @@ func (b *bench) transact(name string, f func(tx *keystore.Tx)) {
 	w := &b.work
 	w.Env, w.Store, w.Tier = &b.env, b.store, engine.TierAll
 	w.Begin(w.HashKeyOf([]byte(name)))
-	if f(&w.Tx); w.Stopped() {
+	f(&w.Tx)
+	if w.Stopped() {
 		b.t.Fatal(w.Err)
 	}
 	b.flush()
@@ -112,7 +113,8 @@ func TestWholeKeyReplacesAnyKeyInAnyLayout(t *testing.T) {
 			to.env.RedisSlots, to.env.RedisSingle = turn%3 == 1, turn%3 == 2
 			old.fillKey(name, keystore.Kind(1+turn%6), []int{3, wantLargeCount + 1}[turn%5%2])
 			old.copyKeyTo(to, name)
-			if from.fillKey(name, as, n); turn%5 < 3 {
+			from.fillKey(name, as, n)
+			if turn%5 < 3 {
 				from.command("pexpire", name, []int{5432, 86_400_000, 86_400_001}[turn%5])
 			}
 			to.advance(from.now() - to.now())
@@ -133,7 +135,8 @@ func TestWholeKeyReplacesAnyKeyInAnyLayout(t *testing.T) {
 			newClockedBench(t).copyKeyTo(to, name) // an absent key
 			to.reapAll()
 			to.advance(2 * 86_400_000)
-			if to.reapAll(); len(to.liveRecords()) > 0 {
+			to.reapAll()
+			if len(to.liveRecords()) > 0 {
 				t.Errorf("%v of %d: %q is left", as, n, to.liveRecords()[0].raw)
 			}
 		}
@@ -173,7 +176,8 @@ func TestWholeKeyRefusals(t *testing.T) {
 	write := func(name string, first bool) (err error) {
 		p := keystore.Piece{Key: []byte(name), Kind: keystore.KindSet, First: first, Items: []keystore.Item{{Value: []byte("m")}}}
 		b.transact(name, func(tx *keystore.Tx) {
-			if err = tx.Write(&p); !tx.Idle() {
+			err = tx.Write(&p)
+			if !tx.Idle() {
 				t.Errorf("%q was written", name)
 			}
 		})

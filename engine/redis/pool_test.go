@@ -88,7 +88,8 @@ func TestPopFromAPoolThatWasReplacedUnnoticed(t *testing.T) {
 	for range want {
 		got = append(got, b.command("spop", "pool")...)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("popped %q", got)
 	}
 }

@@ -69,7 +69,8 @@ func TestRandomKeyIsRoughlyUniform(t *testing.T) {
 			for _, n := range counts {
 				all = append(all, n)
 			}
-			if slices.Sort(all); len(all) != keys || all[1] == 0 || all[keys-1] > 3*draws/keys {
+			slices.Sort(all)
+			if len(all) != keys || all[1] == 0 || all[keys-1] > 3*draws/keys {
 				t.Errorf("%s, single %v: %d names were drawn %v to %d times", shape, single, len(all), all[:3], slices.Max(all))
 			}
 		}
@@ -88,11 +89,13 @@ func TestRandomKeyCostIsBounded(t *testing.T) {
 	for i := range draws {
 		b.advance(60_000) // the trie is forgotten
 		name, _ := b.randomKey(uint64(i + 1))
-		if most = max(most, b.cost()); len(name) == len("user:10000") {
+		most = max(most, b.cost())
+		if len(name) == len("user:10000") {
 			longest++
 		}
 	}
-	if t.Logf("at most %d records", most); most > 2500 || longest < 65 || longest > 92 {
+	t.Logf("at most %d records", most)
+	if most > 2500 || longest < 65 || longest > 92 {
 		t.Errorf("up to %d records for a draw; %d %% are among the last 80 %% of the keys", most, longest)
 	}
 }

@@ -57,7 +57,8 @@ func TestRankIndex(t *testing.T) {
 					delete(k.values, name)
 				}
 			}
-			if m.reap(2); round%4 == 3 {
+			m.reap(2)
+			if round%4 == 3 {
 				m.reapAll()
 			}
 			if cost := m.checkRanks(k); round%4 == 3 && len(k.values) > wantLargeCount && cost > 8*wantMinFanout {

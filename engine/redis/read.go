@@ -39,7 +39,8 @@ var readStates = sync.Pool{New: func() any { return new(readState) }}
 // replaces the store in the first Run, if that is on the event loop.
 func NewRead(store engine.Store, cached engine.Reader, env *rrdb.Env, args []byte) (rrdb.Read, error) {
 	r := &read{readStates.Get().(*readState)}
-	if r.env, r.store, r.cached = *env, store, cached; largebuf.Is(args) {
+	r.env, r.store, r.cached = *env, store, cached
+	if largebuf.Is(args) {
 		r.args = args
 	} else {
 		r.args = append(r.args[:0], args...)
@@ -94,7 +95,8 @@ func (r *read) evaluate(tier engine.Tier, budget engine.SliceLimit) error {
 	w.Repeat(w)
 	w.Trial = !w.OnLoop() && budget.MaxTime > 0 && !r.heavy
 	w.Evaluate(&r.request)
-	if r.heavy = r.heavy || w.Long; w.Blocked {
+	r.heavy = r.heavy || w.Long
+	if w.Blocked {
 		return nil
 	}
 	return w.Err

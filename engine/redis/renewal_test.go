@@ -14,7 +14,8 @@ func TestRenewingAnExpiryWritesFewRecords(t *testing.T) {
 			b.add("k", kind, 0, size, 0)
 			for i := range 5 {
 				b.advance(2000)
-				if b.command("expire", "k", 100); i >= 2 && b.cost() > 20 {
+				b.command("expire", "k", 100)
+				if i >= 2 && b.cost() > 20 {
 					t.Errorf("%v of %d: renewal %d visits or writes %d records", kind, size, i, b.cost())
 				}
 			}

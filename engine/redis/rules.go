@@ -146,7 +146,8 @@ func (p *Placement) Within(hash []byte) bool {
 func (c *Command) Place(l keystore.Layout, words [][]byte) (p Placement, problem string) {
 	long := false
 	valid := c.EachKey(words, func(i int) bool {
-		if hash := l.HashKey(words[i]); p.Keys == 0 {
+		hash := l.HashKey(words[i])
+		if p.Keys == 0 {
 			p.First, p.Hash = words[i], hash
 		} else if !bytes.Equal(hash, p.Hash) {
 			p.Spread = true

@@ -121,7 +121,8 @@ func TestRepeatedEvaluationDrawsTheSame(t *testing.T) {
 	want := b.run(req)
 	w.Repeat(w)
 	w.Tier, w.Budget = engine.TierCache, 20
-	if w.Evaluate(req); !w.Blocked {
+	w.Evaluate(req)
+	if !w.Blocked {
 		t.Fatal("the budget sufficed")
 	}
 	w.Repeat(w)

@@ -115,7 +115,8 @@ func (c *call) withProgram(source []byte, kind script.Kind, use func(*script.Pro
 		use(p)
 	}
 	elapsed := time.Since(start)
-	if c.scriptTime += elapsed; c.scriptTimeLeft() < 0 && (p == nil || kind == script.Library) {
+	c.scriptTime += elapsed
+	if c.scriptTimeLeft() < 0 && (p == nil || kind == script.Library) {
 		c.scriptStopped(script.ErrTime)
 	}
 	c.Spend(max(int(elapsed/time.Microsecond)-(c.Spent-spent), 0))
@@ -264,7 +265,8 @@ func (h *scriptHost) route(cmd *Command, words [][]byte) (problem string) {
 		return problem
 	}
 	if h.unrouted && p.Keys > 0 {
-		if h.unrouted = false; !bytes.Equal(p.Hash, h.w.HashKey()) {
+		h.unrouted = false
+		if !bytes.Equal(p.Hash, h.w.HashKey()) {
 			h.w.abort(scriptUnrouted + strconv.Quote(string(p.First)))
 		}
 	}

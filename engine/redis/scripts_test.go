@@ -77,7 +77,8 @@ func TestLuaLeavesTheLoop(t *testing.T) {
 	for _, source := range []string{"while true do end", "while true do pcall(string.rep, 'x', 1e6) end", "return 1" + strings.Repeat(" ", 2000)} {
 		w := Work{Tx: keystore.Tx{Env: &b.env}}
 		w.Store, w.Tier = b.store, engine.TierCache
-		if w.Evaluate(evalRequest("eval", source)); !w.Blocked || w.Err != nil {
+		w.Evaluate(evalRequest("eval", source))
+		if !w.Blocked || w.Err != nil {
 			t.Errorf("%.50s: Blocked is %v, Err is %v", source, w.Blocked, w.Err)
 		}
 	}

@@ -168,7 +168,8 @@ func (s *sortValues) order(elements [][]byte, o *sortOptions) bool {
 		if o.by != nil {
 			value, exist = s.lookUp(o.by, element)
 		}
-		switch items[i].element = element; {
+		items[i].element = element
+		switch {
 		case !exist:
 		case o.alpha:
 			items[i].text, items[i].present = value, 1
@@ -229,7 +230,8 @@ func sortKey(c *call) {
 	if o.descending {
 		slices.Reverse(elements)
 	}
-	if elements = elements[min(max(o.offset, 0), int64(len(elements))):]; o.count >= 0 {
+	elements = elements[min(max(o.offset, 0), int64(len(elements))):]
+	if o.count >= 0 {
 		elements = elements[:min(o.count, int64(len(elements)))]
 	}
 	if o.gets == nil {

@@ -35,7 +35,8 @@ func randomPipeline(r *rand.Rand, templates []string) (lines []string, commands 
 		lines, commands = append(lines, strings.ReplaceAll(line, benchTag, "")), append(commands, answered)
 	}
 	addRandom := func() (line string) {
-		if line = fill(templates[r.IntN(len(templates))], r); r.IntN(5) == 0 {
+		line = fill(templates[r.IntN(len(templates))], r)
+		if r.IntN(5) == 0 {
 			line = fill("del K", r)
 		}
 		if r.IntN(6) == 0 {

@@ -19,7 +19,8 @@ func (b *bench) pieces(name string, id uint64) (all []keystore.Piece) {
 	for len(all) == 0 || !all[len(all)-1].Last {
 		b.transact(name, func(tx *keystore.Tx) {
 			p, next, err := tx.Read([]byte(name), at)
-			if p.ID, at = id, next; err == nil {
+			p.ID, at = id, next
+			if err == nil {
 				p, err = keystore.DecodePiece([]byte(name), p.AppendTo(nil)) // the piece must outlive tx
 			}
 			if err != nil {

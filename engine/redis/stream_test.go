@@ -155,7 +155,8 @@ func TestBusyStreamScansNoTombstones(t *testing.T) {
 	do := func(format string, args ...any) {
 		w := &b.work
 		w.Env, w.Store, w.Tier = &b.env, store, engine.TierAll
-		if w.Evaluate(request(t, false, fmt.Sprintf(format, args...))); w.Err != nil || w.Out.B[0] == '-' {
+		w.Evaluate(request(t, false, fmt.Sprintf(format, args...)))
+		if w.Err != nil || w.Out.B[0] == '-' {
 			t.Fatalf("%s: %q, %v", format, w.Out.B, w.Err)
 		}
 		var batch engine.BatchBuilder

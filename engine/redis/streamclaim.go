@@ -48,7 +48,8 @@ func xpending(c *call) {
 		if minIdle, ok = c.intAt(4); !ok {
 			return
 		}
-		if at = 5; n < 8 {
+		at = 5
+		if n < 8 {
 			c.fail(syntaxError)
 			return
 		}
@@ -152,7 +153,8 @@ func (c *call) claimOptions(i int, now int64) (o claimOptions, ok bool) {
 			o.justID = true
 		case (option == "IDLE" || option == "TIME") && hasValue:
 			i++
-			if o.delivered, ok = c.claimNumber(i, option+" option"); option == "IDLE" {
+			o.delivered, ok = c.claimNumber(i, option+" option")
+			if option == "IDLE" {
 				o.delivered = now - o.delivered
 			}
 		case option == "RETRYCOUNT" && hasValue:
@@ -210,7 +212,8 @@ func xclaim(c *call) {
 			g.Acknowledge(p)
 		case exist && (p == nil || p.Idle(now) >= minIdle):
 			p = g.Deliver(id, m, now)
-			if p.Delivered = o.delivered; o.deliveries >= 0 {
+			p.Delivered = o.delivered
+			if o.deliveries >= 0 {
 				p.Deliveries = o.deliveries
 			} else if !o.justID {
 				p.Deliveries++
@@ -278,7 +281,8 @@ func xautoclaim(c *call) {
 			g.Acknowledge(p)
 			deleted = append(deleted, e)
 		} else if p.Idle(now) >= minIdle {
-			if g.Deliver(p.ID, m, now); !justID {
+			g.Deliver(p.ID, m, now)
+			if !justID {
 				p.Deliveries++
 			}
 			room = claimed.add(e, 0)

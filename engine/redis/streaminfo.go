@@ -39,7 +39,8 @@ func (c *call) nameField(name []byte) {
 func (c *call) positionFields(g *keystore.Group) {
 	c.idField("last-delivered-id", g.Last)
 	for i, n := range []int64{g.Read, g.Lag()} {
-		if c.Out.Text([]string{"entries-read", "lag"}[i]); n == keystore.UnknownCount {
+		c.Out.Text([]string{"entries-read", "lag"}[i])
+		if n == keystore.UnknownCount {
 			c.Out.Null()
 		} else {
 			c.Out.Int(n)

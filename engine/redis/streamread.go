@@ -206,7 +206,8 @@ func (r *streamRead) serve(g *keystore.Group, after keystore.StreamID, now int64
 	case g.Last.Less(g.Stream().Last):
 		g.Stream().EachEntry(g.Last.Next(), g.Stream().Last, false, r.count, func(e keystore.Entry) bool { return d.add(e, r.count) })
 		for _, e := range d.entries {
-			if g.Advance(e.ID); !r.noAck {
+			g.Advance(e.ID)
+			if !r.noAck {
 				g.Deliver(e.ID, m, now).Deliveries = 1
 			}
 		}

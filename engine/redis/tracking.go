@@ -35,7 +35,8 @@ func (w *Work) beginAccess(by proto.Tracker) {
 // runAndTrack runs a read-only command and records its keys.
 func (c *call) runAndTrack() {
 	c.ForgetExpiries()
-	if c.cmd.run(c); c.cmd.Group == "" || c.cmd.Group == ScriptGroup { // a script's commands count
+	c.cmd.run(c)
+	if c.cmd.Group == "" || c.cmd.Group == ScriptGroup { // a script's commands count
 		return
 	}
 	c.cmd.EachKey(c.words, func(i int) bool {

@@ -98,7 +98,8 @@ func TestRemovalOfMostMembersKeepsThoseOfAnotherCluster(t *testing.T) {
 func TestBufferedWritesNeedMemory(t *testing.T) {
 	b := newBench(t)
 	b.run(widen("sadd @s [e#]", 5000))
-	if b.evaluateOnly(widen("copy @s @to", 1)); b.work.Footprint() < 5000*64 {
+	b.evaluateOnly(widen("copy @s @to", 1))
+	if b.work.Footprint() < 5000*64 {
 		t.Errorf("5,000 writes count as %d bytes", b.work.Footprint())
 	}
 }

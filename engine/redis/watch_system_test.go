@@ -59,7 +59,8 @@ func compareWatch(t *testing.T, newTarget targetMaker) {
 			}
 			watchers[i].Do("multi")
 			got, want := b.commits(name, tokens[i]), watchers[i].Do("exec") == "*0\r\n"
-			if tokens[i] = nil; got != want && !differs && !reported[template] {
+			tokens[i] = nil
+			if got != want && !differs && !reported[template] {
 				reported[template] = true
 				t.Errorf("%s => %q: a watcher of %s commits: %v, in Redis: %v", line, reply, name, got, want)
 			}

@@ -57,13 +57,15 @@ func TestWatchNoticesEveryChange(t *testing.T) {
 					b.plant("k", as, size, 0)
 				}
 				token := b.watch("k")
-				if b.script("set other v => +OK\ndel other => :1"); !b.commits("k", token) {
+				b.script("set other v => +OK\ndel other => :1")
+				if !b.commits("k", token) {
 					t.Errorf("a %s has changed by itself", as.String())
 				}
 				for line := range strings.SplitSeq(lines, ";") {
 					b.do(line)
 				}
-				if b.advance(10); b.commits("k", token) {
+				b.advance(10)
+				if b.commits("k", token) {
 					t.Errorf("%s on a %s of %d elements went unnoticed", lines, as.String(), size)
 				}
 			}
@@ -79,7 +81,8 @@ func TestWatchCostDoesNotDependOnTheKeySize(t *testing.T) {
 			}
 			for _, size := range []int{100, 3000} {
 				b := newClockedBench(t)
-				if b.plant("k", as, size, 0); expiring {
+				b.plant("k", as, size, 0)
+				if expiring {
 					words := []any{"hexpire", "k", 100, "fields", size}
 					for i := range size {
 						words = append(words, element(i))
@@ -105,10 +108,12 @@ func TestWatchEndsWhenAFieldOfANativeClientExpires(t *testing.T) {
 		b.nativePut("k", testNow+5, "z", "v")
 		token := b.watch("k")
 		b.do(line)
-		if b.advance(4999); !b.commits("k", token) {
+		b.advance(4999)
+		if !b.commits("k", token) {
 			t.Errorf("%s: aborted before the expiry", line)
 		}
-		if b.advance(1); b.commits("k", token) || !b.commits("k", b.watch("k")) {
+		b.advance(1)
+		if b.commits("k", token) || !b.commits("k", b.watch("k")) {
 			t.Errorf("%s: the expiry must end the first watch only", line)
 		}
 	}
@@ -188,7 +193,8 @@ func TestWatchAgainstAModel(t *testing.T) {
 		case n < 60:
 			w := &watchers[r.IntN(len(watchers))]
 			if w.token != nil {
-				if outcomes[w.modified]++; b.commits(w.name, w.token) == w.modified {
+				outcomes[w.modified]++
+				if b.commits(w.name, w.token) == w.modified {
 					t.Fatalf("%s modified: %v, but not for EXEC, after\n%s", w.name, w.modified, strings.Join(history[max(0, step-60):], "\n"))
 				}
 			}

@@ -14,10 +14,12 @@ func TestPlantedWatchMissesOnlyAChangeThatIsUndone(t *testing.T) {
 	b := newBench(t)
 	b.do("hset k name ann")
 	token := b.watch("k")
-	if b.do("hset k voucher v"); b.commits("k", token) {
+	b.do("hset k voucher v")
+	if b.commits("k", token) {
 		t.Error("a lasting change went unnoticed")
 	}
-	if b.do("hdel k voucher"); !b.commits("k", token) {
+	b.do("hdel k voucher")
+	if !b.commits("k", token) {
 		t.Error("the bug is not planted")
 	}
 }

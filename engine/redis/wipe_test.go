@@ -86,7 +86,8 @@ func TestWipeChangesTheDigestOfAKeyThatCameAndWent(t *testing.T) {
 	b := newClockedBench(t)
 	before := b.do("watched k")
 	b.do("set k v")
-	if b.wipe(func() {}); b.do("watched k") == before {
+	b.wipe(func() {})
+	if b.do("watched k") == before {
 		t.Error("the digest is the same")
 	}
 }
@@ -126,7 +127,8 @@ func TestWipeLeavesTheSlotsOfTransactionsAlone(t *testing.T) {
 	b.wipe(func() {})
 	var slot engine.GetBatch
 	slot.Add(engine.TransactionKey(1))
-	if b.store.MultiGet(&slot, engine.TierAll); slot.Outcome(0) != engine.Found || string(engine.TransactionContent(slot.Value(0))) != "an intent" {
+	b.store.MultiGet(&slot, engine.TierAll)
+	if slot.Outcome(0) != engine.Found || string(engine.TransactionContent(slot.Value(0))) != "an intent" {
 		t.Error("the slot is lost")
 	}
 }

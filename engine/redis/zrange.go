@@ -171,7 +171,8 @@ func (c *call) storeScored(name []byte, members []keystore.Scored) {
 		return
 	}
 	to.Exists() // fields without a head are replaced too
-	if to.Clear(); len(members) > 0 {
+	to.Clear()
+	if len(members) > 0 {
 		to.Become(keystore.KindSorted)
 		for _, m := range members {
 			to.Sorted().SetScore(m.Name, m.Score, 0, false)
@@ -335,7 +336,8 @@ func joined(sets []*keystore.Key, w *aggregation) (all []keystore.Scored) {
 				all[i].Score = w.merge(all[i].Score, m.Score)
 				continue
 			}
-			if all = append(all, m); j < len(sets)-1 {
+			all = append(all, m)
+			if j < len(sets)-1 {
 				index[string(m.Name)] = len(all) - 1
 			}
 		}

@@ -272,7 +272,8 @@ func TestRottenFirstBlock(t *testing.T) {
 	}
 	var b engine.GetBatch
 	b.Add(queueKey(rows - 1))
-	if s.MultiGet(&b, engine.TierAll); b.Outcome(0) != engine.Found {
+	s.MultiGet(&b, engine.TierAll)
+	if b.Outcome(0) != engine.Found {
 		t.Errorf("the last record has outcome %d, %v after the compaction", b.Outcome(0), b.Err(0))
 	}
 }

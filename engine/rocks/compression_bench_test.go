@@ -138,7 +138,8 @@ func BenchmarkCompression(b *testing.B) {
 				for _, key := range keys {
 					g.Reset()
 					g.Add(key)
-					if s.MultiGet(&g, engine.TierAll); g.Outcome(0) != engine.Found {
+					s.MultiGet(&g, engine.TierAll)
+					if g.Outcome(0) != engine.Found {
 						b.Fatalf("%q: %v", key, g.Err(0))
 					}
 				}

@@ -105,7 +105,8 @@ func (m *deadRangesModel) write() {
 			n += m.random.IntN(200)
 		}
 		for i := from; i < min(from+n, len(m.keys)); i++ {
-			switch m.expiry[i] = 0; {
+			m.expiry[i] = 0
+			switch {
 			case kind == 0 || kind == 1 && n == 1:
 				m.expiry[i] = m.now + []uint32{1, 3, 1e6}[(from+n)%3]
 				b.Put(m.keys[i], m.expiry[i], 0, make([]byte, m.random.IntN(20)))
@@ -235,7 +236,8 @@ func TestReadsPassKeysWithManyVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer snapshot.Close()
-		if snapshots = append(snapshots, snapshot); version == 100 {
+		snapshots = append(snapshots, snapshot)
+		if version == 100 {
 			if _, err := s.Flush(); err != nil {
 				t.Fatal(err)
 			}

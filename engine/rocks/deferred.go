@@ -53,7 +53,8 @@ func (s *Store) awaitDeferred() error {
 	defer d.writing.Unlock()
 	if d.batch != nil { // TryApply, the other user of compose, is stalled
 		err := s.compose([][]byte{d.batch})
-		if d.batch, d.rep, s.batch = nil, s.batch, nil; err != nil {
+		d.batch, d.rep, s.batch = nil, s.batch, nil
+		if err != nil {
 			d.decree = 0 // TryApply does not skip the batch, and reports the error
 			d.written.Store(true)
 		}

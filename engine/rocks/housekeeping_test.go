@@ -31,7 +31,8 @@ func TestTextLogIsWrittenWhileOpenAndCompleteAfterClose(t *testing.T) {
 	defer s.Close()
 	applyAndFlush(t, s, 1)
 	testenv.Eventually(t, "the flush to be logged", func() bool { return has("Level-0 flush table") })
-	if testenv.Must(t, s.Close()); !has("Shutdown complete") {
+	testenv.Must(t, s.Close())
+	if !has("Shutdown complete") {
 		t.Error("the last line is missing")
 	}
 }

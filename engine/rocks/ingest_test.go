@@ -103,7 +103,8 @@ func TestTryIngest(t *testing.T) {
 	if err := rocks.TryIngest([]string{good}, o.Shared); err != nil {
 		t.Error(err)
 	}
-	if left := listing(t, dir); !slices.Equal(tables(t, dir), []string{good}) {
+	left := listing(t, dir)
+	if !slices.Equal(tables(t, dir), []string{good}) {
 		t.Errorf("left: %s", left)
 	}
 	other := filepath.Join(t.TempDir(), "store")

@@ -89,7 +89,8 @@ func TestLargerThanCache(t *testing.T) {
 		key = numberedKey(key, random.IntN(records))
 		g.Reset()
 		g.Add(key)
-		if s.MultiGet(&g, engine.TierAll); g.Outcome(0) != engine.Found {
+		s.MultiGet(&g, engine.TierAll)
+		if g.Outcome(0) != engine.Found {
 			t.Fatal(g.Outcome(0), g.Err(0))
 		}
 	}

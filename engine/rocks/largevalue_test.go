@@ -36,7 +36,8 @@ func checkLeftToLane(t *testing.T, s *rocks.Store, where string, want []byte) {
 	if g.Outcome(0) != engine.WouldBlock || cap(g.Arenas().Vals) > 0 {
 		t.Errorf("%s: a get from memory ends with %v and %d bytes", where, g.Outcome(0), cap(g.Arenas().Vals))
 	}
-	if g.Gather([]engine.Store{s}); g.Outcome(0) != engine.WouldBlock {
+	g.Gather([]engine.Store{s})
+	if g.Outcome(0) != engine.WouldBlock {
 		t.Errorf("%s: Gather ends with %v", where, g.Outcome(0))
 	}
 	for _, reverse := range []bool{false, true} {
@@ -49,14 +50,16 @@ func checkLeftToLane(t *testing.T, s *rocks.Store, where string, want []byte) {
 		for more {
 			more, outcome, _ = it.Next(&rows, engine.SliceLimit{MaxRows: 10})
 		}
-		if it.Close(); outcome != engine.WouldBlock || cap(rows.Arena()) > len(want)/8 {
+		it.Close()
+		if outcome != engine.WouldBlock || cap(rows.Arena()) > len(want)/8 {
 			t.Errorf("%s: a scan of memory ends with %v and %d bytes", where, outcome, cap(rows.Arena()))
 		}
 	}
 	if n := bytesRead(t) - before; n > uint64(len(want)/2) {
 		t.Errorf("%s: reads from memory have taken %d bytes from files", where, n)
 	}
-	if g.Fetch([]engine.Store{s}); !bytes.HasSuffix(g.Value(0), want) {
+	g.Fetch([]engine.Store{s})
+	if !bytes.HasSuffix(g.Value(0), want) {
 		t.Errorf("%s: Fetch ends with %v and %d bytes", where, g.Outcome(0), len(g.Value(0)))
 	}
 }
@@ -117,7 +120,8 @@ func TestLargeBlockIsDecompressedOnlyForItsValueInLane(t *testing.T) {
 		if n := sh.BlockCacheUsage(); n >= size {
 			t.Errorf("%s: the cache has %d bytes", compression, n)
 		}
-		if lookUpDocument(s, "large", engine.TierAll); sh.BlockCacheUsage() < size {
+		lookUpDocument(s, "large", engine.TierAll)
+		if sh.BlockCacheUsage() < size {
 			t.Errorf("%s: the cache lacks the block that was read", compression)
 		}
 	}

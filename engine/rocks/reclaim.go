@@ -117,7 +117,8 @@ func (w *reclaimWorker) turn(clock func() time.Time) bool {
 		if s.tracker.Due(now) {
 			s.look(now)
 		}
-		if waste += s.waste; s.step != nil && (best == nil || s.step.Yield > best.step.Yield) {
+		waste += s.waste
+		if s.step != nil && (best == nil || s.step.Yield > best.step.Yield) {
 			best = s
 		}
 	}
@@ -164,7 +165,8 @@ func (s *reclaimedStore) look(now time.Time) {
 		return
 	}
 	// While RocksDB is at work, a survey would soon be out of date. The tracker asks again.
-	if s.step = nil; !s.compactsByItself() || !s.idle() {
+	s.step = nil
+	if !s.compactsByItself() || !s.idle() {
 		return
 	}
 	if survey, err := s.surveySpace(); err == nil {

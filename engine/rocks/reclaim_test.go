@@ -131,7 +131,8 @@ func TestDeadDataIsReclaimedWithinMinutes(t *testing.T) {
 			}
 			r.fill(expire)
 			filled, before := r.DiskBytes(), r.o.Shared.ReclaimStats()
-			if r.pass(10 * time.Minute); r.o.Shared.ReclaimStats() != before || r.records() != reclaimedRecords {
+			r.pass(10 * time.Minute)
+			if r.o.Shared.ReclaimStats() != before || r.records() != reclaimedRecords {
 				t.Fatalf("live data was worked on: %+v, then %+v", before, r.o.Shared.ReclaimStats())
 			}
 			c.kill(r)
@@ -156,15 +157,18 @@ func TestTombstonesOfDuplicationAreReclaimedAfterTheirLife(t *testing.T) {
 			b.Tombstone(profileKey(id), engine.Timetag(r.now.UnixMicro(), 1, true))
 		}
 	})
-	if r.pass(2 * time.Minute); r.DiskBytes() == 0 || r.DiskBytes() > filled/5 {
+	r.pass(2 * time.Minute)
+	if r.DiskBytes() == 0 || r.DiskBytes() > filled/5 {
 		t.Fatalf("%d of %d bytes are left under the tombstones", r.DiskBytes(), filled)
 	}
 	r.now = r.now.Add(engine.TombstoneLife - time.Hour)
-	if r.pass(time.Minute); r.steps(reclaim.Expired) != 0 {
+	r.pass(time.Minute)
+	if r.steps(reclaim.Expired) != 0 {
 		t.Fatal("live tombstones were compacted")
 	}
 	r.now = r.now.Add(time.Hour)
-	if r.pass(time.Minute); r.DiskBytes() != 0 {
+	r.pass(time.Minute)
+	if r.DiskBytes() != 0 {
 		t.Errorf("%d bytes are left", r.DiskBytes())
 	}
 }
@@ -179,7 +183,8 @@ func TestOtherHalfIsReclaimedAfterASplit(t *testing.T) {
 		own += int(hash & 1)
 	}
 	r.SetTableOptions(engine.TableOptions{PartitionVersion: 1, PartitionIndex: 1})
-	if r.pass(15 * time.Minute); r.records() != own || r.steps(reclaim.Split) != 1 {
+	r.pass(15 * time.Minute)
+	if r.records() != own || r.steps(reclaim.Split) != 1 {
 		t.Errorf("%d records, want %d; %+v", r.records(), own, r.o.Shared.ReclaimStats())
 	}
 }
@@ -199,7 +204,8 @@ func TestOverwrittenStoreStaysNearItsCompactedSize(t *testing.T) {
 		if _, err := r.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		if r.pass(10 * time.Second); r.DiskBytes() > compacted*5/4 {
+		r.pass(10 * time.Second)
+		if r.DiskBytes() > compacted*5/4 {
 			t.Fatalf("after flush %d the files take %d bytes, and %d when compacted", flush, r.DiskBytes(), compacted)
 		}
 	}
@@ -226,7 +232,8 @@ func TestNothingIsReclaimedWhileCompactionsAreHeldBack(t *testing.T) {
 			if err := hold(r.Store, on); err != nil {
 				t.Fatal(err)
 			}
-			if r.pass(5 * time.Minute); (r.DiskBytes() == 0) != on {
+			r.pass(5 * time.Minute)
+			if (r.DiskBytes() == 0) != on {
 				t.Errorf("%s %v: the files take %d bytes", name, on, r.DiskBytes())
 			}
 		}

@@ -35,13 +35,15 @@ func (r *redisStore) evaluate(b testing.TB, req *proto.RedisRequest) {
 	r.env.NowEpoch, r.env.NowMillis = uint32(now/1e6-engine.EpochOffset), uint16(now/1e3%1e3)
 	r.env.TimestampUS = max(now, r.env.TimestampUS+1)
 	r.work.Env, r.work.Store, r.work.Tier = &r.env, r.store, engine.TierAll
-	if r.work.Evaluate(req); r.work.Err != nil || r.work.Out.B[0] == '-' {
+	r.work.Evaluate(req)
+	if r.work.Err != nil || r.work.Out.B[0] == '-' {
 		b.Fatalf("%.60q: %s, %v", req.Commands, r.work.Out.B, r.work.Err)
 	}
 }
 
 func (r *redisStore) run(b testing.TB, req *proto.RedisRequest) {
-	if r.evaluate(b, req); r.work.Idle() {
+	r.evaluate(b, req)
+	if r.work.Idle() {
 		return
 	}
 	r.batch.Reset()

@@ -133,7 +133,8 @@ func (s *Store) searchRedis(next func(*engine.Rows) (more bool, err error), rele
 		// The result spares the next start a search, also in a store that is never written again.
 		// Without it nothing is lost, so a stalled store is not waited for.
 		text := strconv.FormatInt(int64(s.FlushedDecree()), 10)
-		if none := s.changeRedis(found, -1); found {
+		none := s.changeRedis(found, -1)
+		if found {
 			text = redisFound
 		} else if !none {
 			return

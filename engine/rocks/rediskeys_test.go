@@ -79,7 +79,8 @@ func TestIngestedFilesAreSearchedForRedisKeys(t *testing.T) {
 		if err := errors.Join(w.Put(key, append(engine.AppendValueHeader(nil, 0, 0), user...)), w.Close(), s.Apply(1, b.Bytes())); err != nil {
 			t.Fatal(err)
 		}
-		if s.redis.running.Wait(); s.HasRedisKeys() != head {
+		s.redis.running.Wait()
+		if s.HasRedisKeys() != head {
 			t.Errorf("head %v: HasRedisKeys %v", head, s.HasRedisKeys())
 		}
 	}

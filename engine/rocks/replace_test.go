@@ -112,7 +112,8 @@ func TestReadersBesideReplacements(t *testing.T) {
 		for i := 0; !stop.Load(); i++ {
 			gets.Reset()
 			gets.Add(hotRow(i % hotRowCount))
-			if h.MultiGet(&gets, engine.Tier(i%2)); gets.Outcome(0) != engine.Found {
+			h.MultiGet(&gets, engine.Tier(i%2))
+			if gets.Outcome(0) != engine.Found {
 				t.Errorf("row %d: outcome %d", i%hotRowCount, gets.Outcome(0))
 				return
 			}

@@ -29,7 +29,8 @@ func wantVersion(t *testing.T, r engine.Reader, version int) {
 	var gets engine.GetBatch
 	gets.Add(engine.AppendKey(nil, []byte("h"), []byte("b")))
 	gets.Add(engine.AppendKey(nil, []byte("h"), []byte("absent")))
-	if r.MultiGet(&gets, engine.TierAll); gets.Outcome(0) != engine.Found || gets.Outcome(1) != engine.NotFound {
+	r.MultiGet(&gets, engine.TierAll)
+	if gets.Outcome(0) != engine.Found || gets.Outcome(1) != engine.NotFound {
 		t.Fatalf("outcomes %v and %v", gets.Outcome(0), gets.Outcome(1))
 	}
 	got := []string{string(gets.Value(0)[engine.ValueHeaderLen:])}
@@ -40,7 +41,8 @@ func wantVersion(t *testing.T, r engine.Reader, version int) {
 		}
 		var rows engine.Rows
 		_, _, err = it.Next(&rows, engine.SliceLimit{MaxRows: 10})
-		if it.Close(); err != nil {
+		it.Close()
+		if err != nil {
 			t.Fatal(err)
 		}
 		for c := rows.Cursor(); c.Next(); {

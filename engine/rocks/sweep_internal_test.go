@@ -82,7 +82,8 @@ func TestSweptStoreRests(t *testing.T) {
 
 func TestSlotsOfTransactionsAreNotCountedForASweep(t *testing.T) {
 	var s Store
-	if s.noteDeletion(engine.TransactionKey(1)); s.deleted != nil {
+	s.noteDeletion(engine.TransactionKey(1))
+	if s.deleted != nil {
 		t.Error("the deletion is counted")
 	}
 }

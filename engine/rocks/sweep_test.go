@@ -24,7 +24,8 @@ func applyRows(t testing.TB, s *rocks.Store, from, end int, add func(b *engine.B
 	t.Helper()
 	var b engine.BatchBuilder
 	for i := from; i < end; i++ {
-		if add(&b, i); b.Count() == 1000 || i == end-1 {
+		add(&b, i)
+		if b.Count() == 1000 || i == end-1 {
 			if err := engineApply(s, &b); err != nil {
 				t.Fatal(err)
 			}

@@ -20,7 +20,8 @@ func (p *Prefetcher) Add(tenant uint32, key []byte) {
 // Load loads the memory of the keys, and forgets them.
 func (p *Prefetcher) Load() {
 	c, hashes := p.Cache, p.hashes[:p.n]
-	if p.n = 0; len(hashes) < 2 {
+	p.n = 0
+	if len(hashes) < 2 {
 		return
 	}
 	var sum uint64

@@ -27,7 +27,8 @@ func TestDigests(t *testing.T) {
 		}
 		digest, at := proto.RecordDigest(key, value, int32(expire))
 		want[at] += digest
-		if bucket = at; len(keys) == 0 {
+		bucket = at
+		if len(keys) == 0 {
 			keys[string(key)] = digest
 		}
 	}

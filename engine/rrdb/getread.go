@@ -23,7 +23,8 @@ func NewGetRead(store engine.Reader, env *Env, code proto.Code, key []byte) Read
 func (r *getRead) Run(tier engine.Tier, _ engine.SliceLimit) (State, error) {
 	r.gets.Reset()
 	r.gets.Add(r.key)
-	switch r.store.MultiGet(&r.gets, tier); r.gets.Outcome(0) {
+	r.store.MultiGet(&r.gets, tier)
+	switch r.gets.Outcome(0) {
 	case engine.WouldBlock:
 		return WouldBlock, nil
 	case engine.Failed:

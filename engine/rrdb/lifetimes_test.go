@@ -243,7 +243,8 @@ func TestScanOutlivesASplit(t *testing.T) {
 		if err := reply.DecodeResult(sc.AppendReply(nil)); err != nil {
 			t.Fatal(err)
 		}
-		if got += reply.KVs.N; !sc.Unfinished() {
+		got += reply.KVs.N
+		if !sc.Unfinished() {
 			if got != want {
 				t.Errorf("%d records, want %d", got, want)
 			}

@@ -142,7 +142,8 @@ func TestRestartHoldsNothing(t *testing.T) {
 		if size := read.Size(); state != rrdb.Crowded || size > 1<<20 || size < 900<<10 {
 			t.Fatalf("%s: state %v with %d bytes", name, state, size)
 		}
-		if read.Restart(); read.Size() != 0 {
+		read.Restart()
+		if read.Size() != 0 {
 			t.Errorf("%s: %d bytes are left", name, read.Size())
 		}
 		read.Allow(0)

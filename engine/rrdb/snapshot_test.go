@@ -25,7 +25,8 @@ func (s *busyStore) rewrite() {
 	var b engine.BatchBuilder
 	decree := s.AppliedDecree() + 1
 	for _, sort := range s.sortKeys {
-		if key := []byte(rawKey("h", sort)); s.deletes && decree%2 == 0 {
+		key := []byte(rawKey("h", sort))
+		if s.deletes && decree%2 == 0 {
 			b.Delete(key)
 		} else {
 			b.Put(key, 0, 0, fmt.Append(nil, decree))
@@ -37,7 +38,8 @@ func (s *busyStore) rewrite() {
 }
 
 func (s *busyStore) MultiGet(b *engine.GetBatch, tier engine.Tier) {
-	if s.Store.MultiGet(b, tier); tier == engine.TierAll {
+	s.Store.MultiGet(b, tier)
+	if tier == engine.TierAll {
 		s.rewrite()
 	}
 }
@@ -176,7 +178,8 @@ func TestNamedKeysReleaseTheirSnapshot(t *testing.T) {
 		}
 		end(read)
 		after := store.open
-		if read.Close(); after != 0 || store.open != 0 {
+		read.Close()
+		if after != 0 || store.open != 0 {
 			t.Errorf("%d snapshots are open after %s, and %d after Close", after, name, store.open)
 		}
 	}

@@ -16,13 +16,16 @@ func TestEntriesOutliveCapacityAndMemoryIsBounded(t *testing.T) {
 	}
 	add(Capacity - 1) // the worst case: the entry is the last of its generation
 	serial := s.Add(7, 0)
-	if add(Capacity); !intact(s, 7, serial) {
+	add(Capacity)
+	if !intact(s, 7, serial) {
 		t.Error("the entry was evicted early")
 	}
-	if add(Capacity); len(table.recent)+len(table.older) > 2*Capacity {
+	add(Capacity)
+	if len(table.recent)+len(table.older) > 2*Capacity {
 		t.Error("too many entries")
 	}
-	if s.Add(7, 0); intact(s, 7, serial) {
+	s.Add(7, 0)
+	if intact(s, 7, serial) {
 		t.Error("an evicted watch is valid again")
 	}
 }
@@ -31,13 +34,16 @@ func TestWritesEndOnlyTheirOwnWatches(t *testing.T) {
 	var table Table
 	s, other := table.NewSet(1, noneInFlight), table.NewSet(2, noneInFlight)
 	first, second, foreign := s.Add(1, 0), s.Add(2, 0), other.Add(1, 0)
-	if s.Touch(1); intact(s, 1, first) || !intact(s, 2, second) || !intact(other, 1, foreign) {
+	s.Touch(1)
+	if intact(s, 1, first) || !intact(s, 2, second) || !intact(other, 1, foreign) {
 		t.Error("Touch must end the watch of its key and partition")
 	}
-	if s.TouchAll(); intact(s, 2, second) || !intact(s, 2, s.Add(2, 0)) || !intact(other, 1, foreign) {
+	s.TouchAll()
+	if intact(s, 2, second) || !intact(s, 2, s.Add(2, 0)) || !intact(other, 1, foreign) {
 		t.Error("TouchAll must end the earlier watches of its partition")
 	}
-	if s.Touch(2); s.Active() {
+	s.Touch(2)
+	if s.Active() {
 		t.Error("writes are still looked up, although no key is watched")
 	}
 }

@@ -105,7 +105,8 @@ func TestUpgradeAssignsUUIDs(t *testing.T) {
 	if ack := restored.hello(1, 2, cluster); ack.Err != proto.ErrOK || ack.Cluster != cluster {
 		t.Fatalf("the registered server got %+v", ack)
 	}
-	if restored.pass(12); restored.st.TableIdentity(1) != table {
+	restored.pass(12)
+	if restored.st.TableIdentity(1) != table {
 		t.Errorf("table %+v, want %+v", restored.st.TableIdentity(1), table)
 	}
 	// A UUID that a server has stored wins over the derived one.
@@ -149,7 +150,8 @@ func TestSecondProcessWithOneNodeID(t *testing.T) {
 			}
 			r.run(LinkClosed{Link: 1})
 			for range 5 {
-				if r.pass(1); r.hello(host, 2, cluster).Err == proto.ErrOK {
+				r.pass(1)
+				if r.hello(host, 2, cluster).Err == proto.ErrOK {
 					t.Fatal("the clone took the place of the stopped original")
 				}
 			}

@@ -84,20 +84,24 @@ func (a *archivedTable) running() bool {
 func TestGapIsListedUntilAnAutomaticBackupClosesIt(t *testing.T) {
 	a := newArchivedTable(t, clusterversion.ContinuousArchives)
 	a.pass(time.Minute)
-	if a.report(1000, false); a.listed() || a.running() || a.age() != time.Second {
+	a.report(1000, false)
+	if a.listed() || a.running() || a.age() != time.Second {
 		t.Fatalf("without a gap: listed %v, backup %v, age %v", a.listed(), a.running(), a.age())
 	}
 	a.pass(time.Minute)
 	begun := a.now.Unix * 1e6
-	if a.interrupt(); !a.listed() || a.age() != 62*time.Second {
+	a.interrupt()
+	if !a.listed() || a.age() != 62*time.Second {
 		t.Fatalf("in the gap: listed %v, age %v", a.listed(), a.age())
 	}
-	if a.pass(time.Minute); !a.listed() || len(a.c.st.Backups()) != 2 {
+	a.pass(time.Minute)
+	if !a.listed() || len(a.c.st.Backups()) != 2 {
 		t.Fatalf("listed %v, backups %+v", a.listed(), a.c.backups.List())
 	}
 	a.endBackup(state.JobDone)
 	a.pass(time.Hour)
-	if a.report(begun, true); a.listed() || len(a.c.st.Backups()) != 2 || a.age() != time.Second {
+	a.report(begun, true)
+	if a.listed() || len(a.c.st.Backups()) != 2 || a.age() != time.Second {
 		t.Errorf("afterwards: listed %v, age %v, backups %+v", a.listed(), a.age(), a.c.backups.List())
 	}
 }
@@ -105,7 +109,8 @@ func TestGapIsListedUntilAnAutomaticBackupClosesIt(t *testing.T) {
 func TestGapStartsNoBackupBeforeTheGate(t *testing.T) {
 	a := newArchivedTable(t, clusterversion.ContinuousArchives-1)
 	a.interrupt()
-	if a.pass(time.Minute); !a.listed() || a.running() {
+	a.pass(time.Minute)
+	if !a.listed() || a.running() {
 		t.Errorf("listed %v, backup %v", a.listed(), a.running())
 	}
 }
@@ -114,7 +119,8 @@ func TestFailingAutomaticBackupsBackOff(t *testing.T) {
 	a, attempts := newArchivedTable(t, clusterversion.ContinuousArchives), 0
 	a.interrupt()
 	for range 1000 {
-		if a.pass(time.Second); a.running() {
+		a.pass(time.Second)
+		if a.running() {
 			a.endBackup(state.JobFailed)
 			attempts++
 		}
@@ -130,11 +136,13 @@ func TestAutomaticBackupIsKeptWhileAnOlderBackupIs(t *testing.T) {
 	a.pass(time.Minute)
 	automatic := a.endBackup(state.JobDone)
 	newer := a.backUp()
-	if a.pass(day); a.c.st.Backup(automatic) == nil {
+	a.pass(day)
+	if a.c.st.Backup(automatic) == nil {
 		t.Fatal("the moments between the gap and the next backup are lost")
 	}
 	a.ask(&backup.RemoveRequest{ID: a.first})
-	if a.pass(time.Minute); a.c.st.Backup(automatic) != nil || a.c.st.Backup(newer) == nil {
+	a.pass(time.Minute)
+	if a.c.st.Backup(automatic) != nil || a.c.st.Backup(newer) == nil {
 		t.Errorf("backups: %+v", a.c.backups.List())
 	}
 }
@@ -153,10 +161,12 @@ func TestBackupOfAPredecessorCoversACopyThatIsArchivedFromItsCreation(t *testing
 	a.c.st.Backup(a.first).Tables = []state.BackedUpTable{{ID: 77, Name: "old"}}
 	a.app.Info.Envs[proto.EnvPredecessors], a.app.Info.Envs[proto.EnvCopiedUntil] = "77", "1900000000000000"
 	a.pass(time.Minute)
-	if a.report(1, false); a.listed() || a.age() != time.Second {
+	a.report(1, false)
+	if a.listed() || a.age() != time.Second {
 		t.Errorf("with the whole archive: listed %v, age %v", a.listed(), a.age())
 	}
-	if a.report(5000, false); !a.listed() {
+	a.report(5000, false)
+	if !a.listed() {
 		t.Error("the archive lacks the first writes of the copy, and no gap is listed")
 	}
 }

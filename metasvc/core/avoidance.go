@@ -95,7 +95,8 @@ func (v avoidance) exchange(now Now, primary *member, out *Effects) bool {
 		return false
 	}
 	u := proto.UpdateConfig{Config: v.a.Config(v.g.Part), Type: proto.CTUpgradeToPrimary, Node: best.id, From: primary.id}
-	if u.Config.Ballot++; c.recoverer.MustDefer(now, best, &u) {
+	u.Config.Ballot++
+	if c.recoverer.MustDefer(now, best, &u) {
 		return false
 	}
 	delete(c.plans, v.g)

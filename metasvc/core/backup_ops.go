@@ -16,7 +16,8 @@ func init() {
 	ownWrites(decidedBy((*Core).Backups, (*backup.Controller).ListRemote)).reads = true
 	writes(proto.CodeCMStartBackupApp, func(r *proto.StartBackupAppRequest) subjects { return numbered(r.AppID) },
 		decidedBy((*Core).Backups, (*backup.Controller).StartBackupApp), func(a *proto.StartBackupAppResponse, o outcome) {
-			if a.Err, a.HintMessage = o.Err, o.Hint; o.Err == proto.ErrOK {
+			a.Err, a.HintMessage = o.Err, o.Hint
+			if o.Err == proto.ErrOK {
 				a.HintMessage, a.BackupID = backup.HintBackupBegun(o.args.(*proto.StartBackupAppRequest).AppID), &o.Backup
 			}
 		})
@@ -35,7 +36,8 @@ func init() {
 	writes(proto.CodeCMStartRestore, func(r *proto.RestoreRequest) subjects {
 		return named(r.AppName, cmp.Or(r.NewAppName, r.AppName)) // the new table exposes the records of the source
 	}, decidedBy((*Core).Backups, (*backup.Controller).StartRestore), func(a *proto.CreateAppResponse, o outcome) {
-		if a.Err, a.AppID = o.Err, o.AppID; o.Err != proto.ErrOK {
+		a.Err, a.AppID = o.Err, o.AppID
+		if o.Err != proto.ErrOK {
 			a.AppID = -1
 		}
 		if o.Err == proto.ErrAppExist { // created while the backup was being read

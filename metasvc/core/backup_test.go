@@ -66,7 +66,8 @@ func (s *script) runBackup(d *datadriven.TestData, request func(any), arg func(s
 		s.c = New(s.opt)
 	case "backup":
 		r := &proto.StartBackupAppRequest{AppID: int32(number(word(0))), BackupProviderType: word(1)}
-		if path := arg("path"); has("path") {
+		path := arg("path")
+		if has("path") {
 			r.BackupPath = &path
 		}
 		request(r)
@@ -158,10 +159,12 @@ func (s *script) runPolicy(what, name string, request func(any), arg func(string
 		})
 	case "modify":
 		r := &proto.ModifyBackupPolicyRequest{PolicyName: name, AddAppIDs: ids(arg("apps")), RemovalAppIDs: ids(arg("less")), More: more}
-		if every := num("every", 0); has("every") {
+		every := num("every", 0)
+		if has("every") {
 			r.NewBackupIntervalSec = &every
 		}
-		if keep := int32(num("keep", 0)); has("keep") {
+		keep := int32(num("keep", 0))
+		if has("keep") {
 			r.BackupHistoryCountToKeep = &keep
 		}
 		if has("at") {

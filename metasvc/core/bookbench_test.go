@@ -31,7 +31,8 @@ func BenchmarkGrant(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		right := &state.ChangeGrant{To: "user7", On: "table1"}
-		if right.Give = proto.RightWrite; sent%2 == 1 {
+		right.Give = proto.RightWrite
+		if sent%2 == 1 {
 			right.Give, right.Take = 0, proto.RightWrite
 		}
 		if res := c.st.Apply(&state.Command{Body: right}, &c.delta); res.Err != proto.ErrOK {

@@ -17,7 +17,8 @@ func init() {
 		sweptBy((*Core).BulkLoads, (*bulkload.Controller).QueryLoad), func(a *proto.QueryBulkLoadResponse, o outcome) { a.Err, a.HintMsg = o.Err, control.HintOf(o.Result) })
 	proposes(proto.CodeCMClearBulkLoad, func(r *proto.ClearBulkLoadStateRequest) subjects { return named(r.AppName) },
 		judgedBy((*Core).BulkLoads, (*bulkload.Controller).ClearLoad), func(a *proto.ClearBulkLoadStateResponse, o outcome) {
-			if a.Err, a.HintMsg = o.Err, o.Hint; o.Err == proto.ErrOK {
+			a.Err, a.HintMsg = o.Err, o.Hint
+			if o.Err == proto.ErrOK {
 				a.HintMsg = fmt.Sprintf("clear app(%s) bulk load result succeed, remove bulk load dir succeed", o.args.(*proto.ClearBulkLoadStateRequest).AppName)
 			}
 		})

@@ -49,7 +49,8 @@ func init() {
 		func(c *Core, now Now, r *proto.StartAppManualCompactRequest, w waiter, out *Effects) {
 			c.carryOut(c.catalog.StartCompact(now, r, out), w, out)
 		}, func(a *proto.StartAppManualCompactResponse, o outcome) {
-			if a.Err, a.HintMsg = o.Err, o.Hint; o.Err == proto.ErrOK {
+			a.Err, a.HintMsg = o.Err, o.Hint
+			if o.Err == proto.ErrOK {
 				a.HintMsg = "succeed"
 			}
 		})

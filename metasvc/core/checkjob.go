@@ -38,7 +38,8 @@ func checkReplicas(c *Core, _ Now, j *state.Job, _ *Effects) control.StepState {
 		}
 		g := proto.GPID{App: a.Info.AppID, Part: i}
 		if done, waiting := c.checks.controller.Check(checkedCluster{&c.checks, c, now, out}, g, run.check); !done {
-			if st.Left++; waiting != "" && st.Waiting == "" {
+			st.Left++
+			if waiting != "" && st.Waiting == "" {
 				st.Waiting = c.st.PartitionName(g) + ": " + waiting
 			}
 		}

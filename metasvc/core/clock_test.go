@@ -131,7 +131,8 @@ func (l *clockedLeader) wantExpiryIn(id int32, d time.Duration) {
 	if a := l.c.st.App(id); a == nil || a.Info.Status != proto.AppDropped || a.Info.AppName != "t" || len(a.Info.Envs) > 0 {
 		l.t.Fatalf("a minute before its expiry, the table is %+v", a)
 	}
-	if l.pass(2 * time.Minute); l.c.st.App(id) != nil {
+	l.pass(2 * time.Minute)
+	if l.c.st.App(id) != nil {
 		l.t.Fatalf("at %d, the table has not expired: %+v", l.now.Unix, l.c.st.App(id).Info)
 	}
 }
@@ -291,7 +292,8 @@ func TestPolicyDoesNothingOnAnUnconfirmedTime(t *testing.T) {
 		t.Errorf("status %+v", s)
 	}
 	l.ask(&backup.RemoveRequest{ID: first})
-	if l.pass(time.Minute); len(l.removed) != 1 || !l.removed[0].KeepArchives {
+	l.pass(time.Minute)
+	if len(l.removed) != 1 || !l.removed[0].KeepArchives {
 		t.Errorf("an operator's removal: %+v", l.removed)
 	}
 	l.jump(-year)

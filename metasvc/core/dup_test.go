@@ -144,10 +144,12 @@ func TestDuplicationProgress(t *testing.T) {
 	part := func(i int32, d proto.Decree) state.DuplicatedPart {
 		return state.DuplicatedPart{GPID: proto.GPID{App: 1, Part: i}, ID: id, Confirmed: d}
 	}
-	if note(part(0, 7)); status() != proto.DupPrepare {
+	note(part(0, 7))
+	if status() != proto.DupPrepare {
 		t.Error("one partition is missing", status())
 	}
-	if note(part(1, 9), part(0, 3), part(2, 1)); status() != proto.DupLog {
+	note(part(1, 9), part(0, 3), part(2, 1))
+	if status() != proto.DupLog {
 		t.Error("all are there", status())
 	}
 	note(state.DuplicatedPart{GPID: proto.GPID{App: 1, Part: 1}, ID: id, Confirmed: 9, There: 42}) // only the remote table ID is new

@@ -43,7 +43,8 @@ func (c *Core) begin(now Now, do incrementalTask, out *Effects) {
 
 // later queues an incremental task without starting it in this iteration.
 func (c *Core) later(do incrementalTask, out *Effects) {
-	if c.todo = append(c.todo, do); !c.resting {
+	c.todo = append(c.todo, do)
+	if !c.resting {
 		c.resting = true
 		c.runAsync(&Yield{}, waiter{}, out)
 	}
@@ -59,7 +60,8 @@ func (c *Core) runPiece(now Now, out *Effects) {
 		}
 		visited, done := c.todo[0](now, control.PieceSize-c.worked, out)
 		c.visit(visited)
-		if c.worked += max(visited, 1); done {
+		c.worked += max(visited, 1)
+		if done {
 			c.todo = c.todo[1:]
 		}
 	}

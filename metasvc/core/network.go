@@ -109,7 +109,8 @@ func (n network) judge(now Now, out *Effects) {
 func (n network) queueJudged(now Now, out *Effects) {
 	c := n.c
 	batch := c.judged[:min(len(c.judged), verdictsPerTick)]
-	if c.judged = c.judged[len(batch):]; len(batch) == 0 {
+	c.judged = c.judged[len(batch):]
+	if len(batch) == 0 {
 		return
 	}
 	// A scan of all proposals for each server would make the step long.

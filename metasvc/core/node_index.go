@@ -289,7 +289,8 @@ func (c *Core) eachNodeOfTable(a *state.App, do func(*member)) {
 	c.marks++
 	left := len(c.byLink)
 	for i := range a.Partitions {
-		if c.visit(1); left == 0 {
+		c.visit(1)
+		if left == 0 {
 			return
 		}
 		c.eachNodeOfPartition(proto.GPID{App: a.Info.AppID, Part: int32(i)}, &a.Partitions[i], func(m *member) {

@@ -193,7 +193,8 @@ func (c *Core) request(now Now, e Request, out *Effects) {
 		return
 	}
 	if !e.ID.IsZero() && !op.reads {
-		if w.id = e.ID; !c.admit(w, out) {
+		w.id = e.ID
+		if !c.admit(w, out) {
 			return
 		}
 	}

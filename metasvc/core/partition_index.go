@@ -131,7 +131,8 @@ func (c *Core) indexLater(now Now, out *Effects) {
 			}
 		}
 		c.push(now, some, nil, out)
-		if left = left[len(some):]; became != nil {
+		left = left[len(some):]
+		if became != nil {
 			became = became[len(some):]
 		}
 		if len(left) == 0 {

@@ -67,7 +67,8 @@ func (w *repeatWorld) step(ev Event) {
 	}
 	w.proposed, w.tasks = append(w.proposed, out.Propose...), append(w.tasks, out.Tasks...)
 	for _, r := range out.Reply {
-		if w.answered++; r.Err == proto.ErrTimeout {
+		w.answered++
+		if r.Err == proto.ErrTimeout {
 			continue
 		}
 		body := r.Body

@@ -101,7 +101,8 @@ func startDaemon(t *testing.T, snapshot []byte) (address string, pid int) {
 	})
 	var said strings.Builder
 	for lines := bufio.NewScanner(logs); lines.Scan(); {
-		if fmt.Fprintln(&said, lines.Text()); strings.Contains(lines.Text(), "became the meta leader") {
+		fmt.Fprintln(&said, lines.Text())
+		if strings.Contains(lines.Text(), "became the meta leader") {
 			go func() {
 				for lines.Scan() { // or it would wait for its log
 				}

@@ -90,7 +90,8 @@ func (s *scaleSim) pausing(until func() bool) func(*state.Job) {
 	s.stalled = true
 	return func(j *state.Job) {
 		s.must(&JobRequest{ID: j.ID, Action: "pause"})
-		if s.run(simSecond, nil); !s.run(simPatience, until) {
+		s.run(simSecond, nil)
+		if !s.run(simPatience, until) {
 			s.t.Errorf("the %v does not pause", j.Kind)
 		}
 		s.stalled = false

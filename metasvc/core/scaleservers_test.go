@@ -295,7 +295,8 @@ func (s *scaleSim) accuse(g proto.GPID) {
 		if dead := s.byID[id].dead; dead != (u.Type == proto.CTRemove) {
 			continue
 		}
-		if u.Node = id; u.From.IsZero() {
+		u.Node = id
+		if u.From.IsZero() {
 			u.From = id
 		}
 		s.ask(s.byID[u.From], u)

@@ -75,7 +75,8 @@ func (c *Core) noteSpace(now Now, m *member, out *Effects) {
 			continue
 		}
 		s, over := old.next(d.Status == diskFull, now.Mono)
-		if news = news || s.full && !old.full; over {
+		news = news || s.full && !old.full
+		if over {
 			delete(m.short, d.Tag)
 		} else {
 			m.short[d.Tag] = s

@@ -83,7 +83,8 @@ func TestSplitAnswersAsRecorded(t *testing.T) {
 			resp := ask(&proto.ControlSplitRequest{
 				AppName: r.AppName, ControlType: proto.SplitControlType(r.Control), ParentPidx: r.Parent, OldPartitionCount: &r.Old,
 			}).(*proto.ControlSplitResponse)
-			if code = resp.Err; resp.HintMsg != nil {
+			code = resp.Err
+			if resp.HintMsg != nil {
 				hint = *resp.HintMsg
 			}
 		case "RPC_CM_QUERY_PARTITION_SPLIT":

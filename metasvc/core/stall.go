@@ -26,7 +26,8 @@ func (c *Core) diskStalled(now Now, e DiskStalled) {
 
 func (c *Core) setStall(m *member, r proto.DiskStall, at int64) {
 	changed := r.Withdrawn != m.stall.Withdrawn
-	if m.stall, m.stallAt = r, at; changed {
+	m.stall, m.stallAt = r, at
+	if changed {
 		c.counts, c.open = census{}, candidateCache{}
 		c.abandon(m)
 	}

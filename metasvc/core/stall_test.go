@@ -46,7 +46,8 @@ func TestStallReports(t *testing.T) {
 	if !r.longDead(r.now, m) {
 		t.Fatal("a silent server is not dead")
 	}
-	if report(1, true, disk); r.longDead(r.now, m) {
+	report(1, true, disk)
+	if r.longDead(r.now, m) {
 		t.Error("the leader would remove a server whose event loops wait for the disk")
 	}
 }

@@ -31,7 +31,8 @@ func TestStatusIsAskedForAgain(t *testing.T) {
 		for i := range replicas {
 			m.Replicas = append(m.Replicas, proto.ReplicaLoad{GPID: proto.GPID{App: 1, Part: int32(i)}, ReadsPerSec: reads})
 		}
-		if teller.Encode(m); arrives {
+		teller.Encode(m)
+		if arrives {
 			step(Status{Link: 1, Msg: m})
 		}
 		b := step(Beacon{Link: 1, Msg: &proto.NodeBeacon{Node: nodeID(1), Incarnation: 1}}).Send[0].Msg.(*proto.NodeBeaconAck)

@@ -16,7 +16,8 @@ import (
 // start begins a sweep.
 func (c *Core) start(now Now, s *control.Sweep, ended func(now Now, whole bool, out *Effects), out *Effects) {
 	s.Ended = ended
-	if c.sweeps = append(c.sweeps, s); !c.resting {
+	c.sweeps = append(c.sweeps, s)
+	if !c.resting {
 		c.runPiece(now, out)
 	}
 }
@@ -64,7 +65,8 @@ func readsMany[Q, A any](code proto.Code, about func(*Q) subjects, look func(*Co
 		}
 		c.answering[w.token] = awaited{w, large}
 		c.start(now, s, func(now Now, whole bool, out *Effects) {
-			if delete(c.answering, w.token); whole {
+			delete(c.answering, w.token)
+			if whole {
 				out.Reply = append(out.Reply, Reply{Token: w.token, Body: body, Large: large})
 			} else {
 				serve(c, now, r, w, out)

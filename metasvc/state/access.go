@@ -120,7 +120,8 @@ func (c *SetUser) apply(s *State, d *Delta) Result {
 		if !known {
 			b.Users = slices.Insert(b.Users, i, access.User{Name: c.Name})
 		}
-		if u := &b.Users[i]; c.SetGroups {
+		u := &b.Users[i]
+		if c.SetGroups {
 			u.Groups = c.Groups
 		}
 		if c.Key != nil {

@@ -163,7 +163,8 @@ func (c *NoteDuplications) apply(s *State, d *Delta) Result {
 				dup.There = map[int32]int32{}
 			}
 			dup.There[p.GPID.Part] = p.There
-			if changed = true; !slices.Contains(d.Apps, p.GPID.App) {
+			changed = true
+			if !slices.Contains(d.Apps, p.GPID.App) {
 				s.touch(a, d) // the next primary has to know
 			}
 		}
@@ -178,7 +179,8 @@ func (c *NoteDuplications) apply(s *State, d *Delta) Result {
 				dup.Receipts = map[int32]proto.DuplicationReceipt{}
 			}
 			dup.Receipts[p.GPID.Part] = p.Receipt
-			if changed = true; p.Receipt.Stream != old.Stream && !slices.Contains(d.Apps, p.GPID.App) {
+			changed = true
+			if p.Receipt.Stream != old.Stream && !slices.Contains(d.Apps, p.GPID.App) {
 				s.touch(a, d) // with the old stream the next primary would send everything again
 			}
 		}

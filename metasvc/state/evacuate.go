@@ -118,9 +118,11 @@ func (c recallEvacuated) apply(s *State, d *Delta) Result {
 // evacuation.
 func (s *State) releaseName(a *App) {
 	delete(s.names, a.Info.AppName)
-	if e, _ := s.Evacuation(); s.Evacuating(a) {
+	e, _ := s.Evacuation()
+	if s.Evacuating(a) {
 		a.Info.AppName, a.Info.Envs = e.Name, maps.Clone(a.Info.Envs)
-		if delete(a.Info.Envs, envDeny); e.Deny != "" {
+		delete(a.Info.Envs, envDeny)
+		if e.Deny != "" {
 			a.Info.Envs[envDeny] = e.Deny
 		}
 	}

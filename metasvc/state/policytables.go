@@ -133,7 +133,8 @@ func (s *State) Missing(p *Policy) (missing []BackedUpTable) {
 func DescribeMissing(tables []BackedUpTable) string {
 	names := make([]string, len(tables))
 	for i, t := range tables {
-		if names[i] = fmt.Sprintf("%s (%d)", t.Name, t.ID); t.Name == "" {
+		names[i] = fmt.Sprintf("%s (%d)", t.Name, t.ID)
+		if t.Name == "" {
 			names[i] = strconv.Itoa(int(t.ID))
 		}
 	}

@@ -233,7 +233,8 @@ func (a *App) putBlock(b proto.ClientBlock) {
 		return
 	}
 	a.Info.Envs = maps.Clone(a.Info.Envs)
-	if a.Info.Envs[proto.EnvBlock] = b.String(); b.Lease == 0 {
+	a.Info.Envs[proto.EnvBlock] = b.String()
+	if b.Lease == 0 {
 		delete(a.Info.Envs, proto.EnvBlock)
 	}
 }

@@ -51,7 +51,8 @@ func TestExchangeHandsOverNameSettingsAndPolicy(t *testing.T) {
 	if a := s.AppByName("t"); a != s.App(2) || !maps.Equal(a.Info.Envs, want) || !slices.Equal(s.policies["p"].Apps, []int32{2}) {
 		t.Errorf("table %+v, policy %+v", a.Info, s.policies["p"])
 	}
-	if runStep(s, proto.ReplaceAbandon, 0); !s.App(2).Available() || s.App(1).Available() {
+	runStep(s, proto.ReplaceAbandon, 0)
+	if !s.App(2).Available() || s.App(1).Available() {
 		t.Error("the wrong table is dropped")
 	}
 	s.Apply(&Command{Body: &RecallApp{Request: proto.RecallAppRequest{AppID: 1}}}, new(Delta))

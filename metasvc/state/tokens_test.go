@@ -35,7 +35,8 @@ func TestLogoutsAreBoundedAndExpire(t *testing.T) {
 	if len(s.options) != maxLogouts+2 || b.Revision != s.revision {
 		t.Errorf("%d options, revision %d of %d", len(s.options), b.Revision, s.revision)
 	}
-	if apply(Logout("eve", 9000, 8000)); len(s.options) != 1 || len(s.Access().Logouts) != 1 {
+	apply(Logout("eve", 9000, 8000))
+	if len(s.options) != 1 || len(s.Access().Logouts) != 1 {
 		t.Errorf("expired logins are kept: %v", s.options)
 	}
 }
@@ -51,7 +52,8 @@ func TestTokenKeyStaysOutOfBackups(t *testing.T) {
 	if bytes.Contains(s.AppendBackup(nil), second) {
 		t.Error("a backup has the key")
 	}
-	if s.MarkRestored(); s.Access().Tokens != nil {
+	s.MarkRestored()
+	if s.Access().Tokens != nil {
 		t.Error("a restored state keeps the key")
 	}
 }

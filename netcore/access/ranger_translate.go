@@ -109,7 +109,8 @@ func (t *translator) denyWithin(resources rangerResources, rules Policy) bool {
 		LevelTable:    !global,
 	}
 	for level, ok := range applies {
-		if rules.Level = Level(level); ok {
+		rules.Level = Level(level)
+		if ok {
 			t.Policies = append(t.Policies, rules)
 		}
 	}

@@ -64,7 +64,8 @@ func (p *Poll) Decide(now Reading, k *Keeper, self string, electorate []string) 
 	switch {
 	case ok && k.confirmed():
 		old := k.offset
-		if k.adjust(now, agreed); !point(old).near(point(k.offset), MinJump) && !planted(NoNewTimeline) {
+		k.adjust(now, agreed)
+		if !point(old).near(point(k.offset), MinJump) && !planted(NoNewTimeline) {
 			k.since, k.jump = now.Mono+k.offset, k.offset-old
 		}
 	case ok:
@@ -129,7 +130,8 @@ func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
 			continue
 		}
 		v.weight = hostWeight / servers[hostOf(s)]
-		if t.total += v.weight; heard {
+		t.total += v.weight
+		if heard {
 			t.votes = append(t.votes, v)
 		}
 	}

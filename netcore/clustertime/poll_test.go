@@ -185,7 +185,8 @@ func TestClusterFollowsAJumpOfMostClocks(t *testing.T) {
 		if m.time(0).MayDelete(0, time.Hour) {
 			t.Error("a restart of the leader ended the wait")
 		}
-		if m.run(100); !m.time(0).MayDelete(0, time.Hour) {
+		m.run(100)
+		if !m.time(0).MayDelete(0, time.Hour) {
 			t.Error("the wait does not end")
 		}
 	}
@@ -282,7 +283,8 @@ func TestLateAnswerGivesNoFirstConfirmedTime(t *testing.T) {
 	leader, s := m.servers[0], m.servers[2]
 	answer := leader.Report(m.reading(leader), m.reading(s).Mono)
 	m.elapsed += time.Minute.Microseconds()
-	if s.Follow(m.reading(s), answer); m.time(2).Confirmed || m.errorOf(2).Abs() > time.Minute {
+	s.Follow(m.reading(s), answer)
+	if m.time(2).Confirmed || m.errorOf(2).Abs() > time.Minute {
 		t.Fatalf("offset %v, confirmed %v; want a provisional time within the delay", m.errorOf(2), m.time(2).Confirmed)
 	}
 	m.run(1)
@@ -299,7 +301,8 @@ func TestMalformedReportsAreIgnored(t *testing.T) {
 		var k Keeper
 		var p Poll
 		now := Reading{Mono: 10, Wall: epoch}
-		if k.Follow(now, r); k != (Keeper{}) || p.Record(now, "host:1", r) {
+		k.Follow(now, r)
+		if k != (Keeper{}) || p.Record(now, "host:1", r) {
 			t.Errorf("%+v was used", *r)
 		}
 	}

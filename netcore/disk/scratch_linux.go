@@ -17,7 +17,8 @@ func Scratch(parent, prefix string) (dir string, remove func() error, err error)
 	parent = cmp.Or(parent, os.TempDir())
 	entries, _ := os.ReadDir(parent) // creating the directory reports any error
 	for _, e := range entries {
-		if old := filepath.Join(parent, e.Name()); e.IsDir() && strings.HasPrefix(e.Name(), prefix) {
+		old := filepath.Join(parent, e.Name())
+		if e.IsDir() && strings.HasPrefix(e.Name(), prefix) {
 			removeAbandoned(old)
 		}
 	}

@@ -56,7 +56,8 @@ func (c *Copy) Pending() bool { return len(c.from) > 0 }
 // Advance copies at most Step bytes, and reports whether more are left.
 func (c *Copy) Advance() bool {
 	n := copy(c.to, c.from[:min(len(c.from), Step)])
-	if c.to, c.from = c.to[n:], c.from[n:]; !c.Pending() {
+	c.to, c.from = c.to[n:], c.from[n:]
+	if !c.Pending() {
 		*c = Copy{}
 	}
 	return c.Pending()

@@ -12,7 +12,8 @@ func TestKeepSharesOnlyLargeSlices(t *testing.T) {
 		if (&kept[0] == &b[0]) != shared || len(kept) != size {
 			t.Errorf("%d bytes: shared is not %v", size, shared)
 		}
-		if _ = append(kept, 1); b[:size+1][size] != 0 {
+		_ = append(kept, 1)
+		if b[:size+1][size] != 0 {
 			t.Errorf("%d bytes: an append has changed the caller's buffer", size)
 		}
 	}

@@ -50,7 +50,8 @@ func (c *memberAuth) dial(ctx context.Context, dial Dial, address string) (net.C
 		return conn, nil
 	}
 	_ = conn.Close() // err has the cause
-	if err = c.failureCause(address, err); required || ctx.Err() != nil {
+	err = c.failureCause(address, err)
+	if required || ctx.Err() != nil {
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 	if c.shouldLog(address) {

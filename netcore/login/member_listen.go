@@ -85,7 +85,8 @@ func (c *pendingConn) begin() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.visit = visit; c.closed {
+	c.visit = visit
+	if c.closed {
 		c.visit.End()
 	}
 }
@@ -136,7 +137,8 @@ func (c *pendingConn) reject(why error) {
 
 // Read implements net.Conn.
 func (c *pendingConn) Read(p []byte) (int, error) {
-	if c.begun.Do(c.begin); c.err != nil {
+	c.begun.Do(c.begin)
+	if c.err != nil {
 		return 0, c.err
 	}
 	if len(c.in) > 0 {
@@ -149,7 +151,8 @@ func (c *pendingConn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *pendingConn) Write(p []byte) (int, error) {
-	if c.begun.Do(c.begin); c.err != nil {
+	c.begun.Do(c.begin)
+	if c.err != nil {
 		return 0, c.err
 	}
 	return c.Conn.Write(p)

@@ -146,7 +146,8 @@ func TestEachReasonIsLoggedOnce(t *testing.T) {
 	if logs("flood") {
 		t.Error("the number of lines is not limited")
 	}
-	if d.now = d.now.Add(logPeriod); !logs("clock") {
+	d.now = d.now.Add(logPeriod)
+	if !logs("clock") {
 		t.Error("a reason is never repeated")
 	}
 }

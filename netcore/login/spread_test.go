@@ -148,7 +148,8 @@ func TestSpread(t *testing.T) {
 		}
 		for !in() && c.steps < 100000 {
 			if len(c.open) == 0 { // the client has a request, and wants a connection for it
-				if c.choose(); len(c.open) == 0 {
+				c.choose()
+				if len(c.open) == 0 {
 					for _, n := range c.pool {
 						c.fail(n) // no answer in time
 						break

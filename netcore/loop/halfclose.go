@@ -59,7 +59,8 @@ func (c *core) endInput(s *Session, stage inputStage) {
 	if s.closing || was >= stage {
 		return
 	}
-	if s.half.stage, c.busy = stage, true; was == inputOpen {
+	s.half.stage, c.busy = stage, true
+	if was == inputOpen {
 		s.half.handler.PeerEnded()
 	}
 	c.queueResume(s)
@@ -91,7 +92,8 @@ func (c *core) detach(s *Session, conn gnet.Conn, err error) bool {
 	if readable {
 		t.adopt(conn)
 	}
-	if s.fd = -1; s.t == transport(s.cover) {
+	s.fd = -1
+	if s.t == transport(s.cover) {
 		s.cover.inner = t
 	} else {
 		s.t = t
@@ -150,7 +152,8 @@ func (t *detachedSocket) adopt(conn gnet.Conn) {
 	if err != nil {
 		return
 	}
-	if t.fd = fd; conn.OutboundBuffered() == 0 {
+	t.fd = fd
+	if conn.OutboundBuffered() == 0 {
 		return
 	}
 	var pipe [2]int
@@ -182,7 +185,8 @@ func (t *detachedSocket) write(p []byte) {
 	if t.fd < 0 {
 		return
 	}
-	if t.backlog = append(t.backlog, p...); t.pause == 0 {
+	t.backlog = append(t.backlog, p...)
+	if t.pause == 0 {
 		t.poll()
 	}
 }
@@ -190,7 +194,8 @@ func (t *detachedSocket) write(p []byte) {
 // poll sends as much of the backlog as the socket takes.
 func (t *detachedSocket) poll() {
 	s, pause := t.session, min(max(2*t.pause, firstPoll), longestPoll)
-	if t.pause = 0; t.fd < 0 {
+	t.pause = 0
+	if t.fd < 0 {
 		return
 	}
 	switch n, err := writeSocket(t.fd, t.backlog); {

@@ -37,7 +37,8 @@ func (h *lateHandler) Opened(s *Session) error {
 
 func (h *lateHandler) Data(s *Session, in []byte) (consumed, need int, err error) {
 	s.SetOut(append(s.Out(), h.greeting...))
-	if h.greeting = nil; s.half.stage == inputOpen {
+	h.greeting = nil
+	if s.half.stage == inputOpen {
 		s.Hold()
 		return 0, 0, nil
 	}

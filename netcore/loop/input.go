@@ -241,7 +241,8 @@ func (c *core) retrySuspended() {
 		}
 	}
 	clear(in.suspended[len(keep):])
-	if in.suspended = keep; len(keep) > 0 {
+	in.suspended = keep
+	if len(keep) > 0 {
 		c.After(retryInput, c.retrySuspended)
 	}
 }

@@ -109,13 +109,15 @@ func TestIncompleteRequestIsClosedOnlyIfOthersWait(t *testing.T) {
 	testenv.Eventually(t, "the frame is reserved", func() bool { return claim.held.Load() > 1<<20 })
 	onLoop(t, l, func() {
 		s.progressAt -= int64(stuckAfter)
-		if l.closeStuck(); s.Closing() {
+		l.closeStuck()
+		if s.Closing() {
 			t.Error("closed although memory is plentiful")
 		}
 		claim.contended.Store(true)
 		s.progressAt = l.now - int64(stuckAfter)
 		l.inputs.checkedAt = s.progressAt
-		if l.closeStuck(); s.Closing() {
+		l.closeStuck()
+		if s.Closing() {
 			t.Error("closed although the loop itself stood still")
 		}
 		s.progressAt -= int64(stuckAfter)
@@ -207,7 +209,8 @@ func TestClosingSessionHasDeparted(t *testing.T) {
 		onLoop(t, f.l, func() {
 			before := f.Departed()
 			end(f.Session, io.EOF)
-			if f.l.retrySuspended(); before || !f.Departed() {
+			f.l.retrySuspended()
+			if before || !f.Departed() {
 				t.Errorf("%s: departed is %t before and %t after", name, before, f.Departed())
 			}
 		})
@@ -245,7 +248,8 @@ func TestOutputDoesNotResumeASuspendedSocket(t *testing.T) {
 	})
 	onLoop(t, f.l, func() {
 		f.SetOut(append(f.Out(), make([]byte, size)...))
-		if f.l.flush(); f.t.unsent() == 0 {
+		f.l.flush()
+		if f.t.unsent() == 0 {
 			t.Error("the output did not fill the socket")
 		}
 		go func() { _, _ = io.CopyN(io.Discard, f.conn, size) }()

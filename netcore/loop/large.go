@@ -17,7 +17,8 @@ func (s *Session) moveInput(capacity int) {
 	for s.moving.Advance() { // rare, because a step is longer than a read
 	}
 	old, rest := s.in, s.in[s.off:]
-	if s.in, s.off = s.loop.pool.Get(capacity), 0; !largebuf.Is(rest) {
+	s.in, s.off = s.loop.pool.Get(capacity), 0
+	if !largebuf.Is(rest) {
 		s.in = append(s.in, rest...)
 		s.loop.pool.Put(old)
 		return

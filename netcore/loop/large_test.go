@@ -70,7 +70,8 @@ func TestAttachedOutputTakesAStepPerTurnAndPrecedesTheClose(t *testing.T) {
 	c := dial(t, l)
 	send(t, c, []byte("?"))
 	got, err := io.ReadAll(c)
-	if testenv.Must(t, err); string(got) != string(large)+"end" {
+	testenv.Must(t, err)
+	if string(got) != string(large)+"end" {
 		t.Errorf("got %d bytes, want %d", len(got), len(large)+3)
 	}
 	onLoop(t, l, func() {

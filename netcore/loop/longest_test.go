@@ -10,7 +10,8 @@ func TestLongestTurnIsRemembered(t *testing.T) {
 	var l longest
 	second := int64(time.Second)
 	for s := range int64(150) {
-		if l.pass(s * second); s == 30 {
+		l.pass(s * second)
+		if s == 30 {
 			l.took(second / 10)
 		}
 		l.took(1000)

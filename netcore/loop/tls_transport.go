@@ -112,7 +112,8 @@ func (c *core) handshakeDone(s *Session, conn *tlsconn.Conn, err error) {
 		v.early = nil
 	}
 	c.busy = true
-	if c.records(s, v, rest); s.half.stage == inputRead {
+	c.records(s, v, rest)
+	if s.half.stage == inputRead {
 		c.queueResume(s)
 	}
 }

@@ -24,7 +24,8 @@ func TestQuickIsTheSame(t *testing.T) {
 				t.Fatalf("%+v is written as %x, want %x", v.Elem(), got, b)
 			}
 			for range rapid.IntRange(0, 2).Draw(t, "faults") {
-				switch i := rapid.IntRange(0, len(b)-1).Draw(t, "at"); rapid.IntRange(0, 2).Draw(t, "fault") {
+				i := rapid.IntRange(0, len(b)-1).Draw(t, "at")
+				switch rapid.IntRange(0, 2).Draw(t, "fault") {
 				case 0:
 					b[i] = rapid.Byte().Draw(t, "byte")
 				case 1:
@@ -56,7 +57,8 @@ func TestHelloWithoutApps(t *testing.T) {
 		b := Marshal(nil, sample[NodeHello]().Draw(t, "hello"))
 		var want, got NodeHello
 		wanted, err := Unmarshal(b, &want), got.UnmarshalWithoutApps(b)
-		if want.Apps = nil; err != wanted || err == nil && !reflect.DeepEqual(got, want) {
+		want.Apps = nil
+		if err != wanted || err == nil && !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v, %v, want %+v, %v", got, err, want, wanted)
 		}
 	})

@@ -67,7 +67,8 @@ func (j *ReplJoiner) Add(body []byte, most int) (*ReplMessage, error) {
 	if binary.LittleEndian.Uint32(body[4:]) == 0 {
 		j.digest = BatchDigest{}
 	}
-	if b := j.unfinished; whole == nil {
+	b := j.unfinished
+	if whole == nil {
 		if len(b) >= ReplHeaderLen { // the batch is the end of the message
 			if next := cap(b) - int(binary.LittleEndian.Uint32(b[4:])) + j.digest.Len; next >= 0 && next < len(b) {
 				j.digest.Add(b[next:])

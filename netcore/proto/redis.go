@@ -113,7 +113,8 @@ func (m *RedisRequest) AppendArgs(dst []byte) []byte {
 
 // AppendArgsBefore appends the part of the argument that precedes the bytes of Commands.
 func (m *RedisRequest) AppendArgsBefore(dst []byte) []byte {
-	if dst = beginArgs(dst); m.CrossTag {
+	dst = beginArgs(dst)
+	if m.CrossTag {
 		dst = appendI32Field(dst, 13, 1)
 	}
 	dst = appendBlobField(dst, 1, m.HashKey)

@@ -93,7 +93,8 @@ func (m *DuplicateRequest) DecodeArgs(args []byte) error {
 
 // AppendArgs appends the argument of a request.
 func (m *DuplicateRequest) AppendArgs(dst []byte) []byte {
-	if dst = beginArgs(dst); len(m.Guard) > 0 {
+	dst = beginArgs(dst)
+	if len(m.Guard) > 0 {
 		dst = appendStringField(dst, 103, m.Guard)
 	}
 	if len(m.Packed) > 0 {
@@ -153,7 +154,8 @@ type DuplicateResponse struct {
 
 // AppendResult appends the result of a reply.
 func (m *DuplicateResponse) AppendResult(dst []byte) []byte {
-	if dst = beginResult(dst); !m.Nothing {
+	dst = beginResult(dst)
+	if !m.Nothing {
 		dst = appendI32Field(dst, 1, int32(m.Error))
 	}
 	if len(m.Hint) > 0 {

@@ -70,7 +70,8 @@ func (r *QueryCfgResponse) Expand() error {
 			if at == 0 {
 				continue
 			}
-			if s := &short.Servers[at-1]; k == 0 {
+			s := &short.Servers[at-1]
+			if k == 0 {
 				p.Primary, p.HPPrimary = s.Server, s.HPServer
 			} else {
 				p.Secondaries, p.HPSecondaries = append(p.Secondaries, s.Server), append(p.HPSecondaries, s.HPServer)

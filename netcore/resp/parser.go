@@ -92,7 +92,8 @@ func (p *Parser) Release() {
 	if cap(p.Words) > keptWords {
 		p.Words = nil
 	}
-	if p.Words = p.Words[:0]; len(p.spans) == 0 && cap(p.spans) > keptWords {
+	p.Words = p.Words[:0]
+	if len(p.spans) == 0 && cap(p.spans) > keptWords {
 		p.spans = nil
 	}
 	clear(p.Words[:cap(p.Words)])

@@ -92,7 +92,8 @@ func parseHead(line []byte) (Reply, error) {
 		return r, nil
 	}
 	n, err := strconv.Atoi(string(line[1:]))
-	switch r.Len = n; {
+	r.Len = n
+	switch {
 	case err != nil || n < -1 || n > maxLength:
 	case r.Kind == '$' || r.Kind == '*':
 		return r, nil

@@ -84,7 +84,8 @@ func TestPieces(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%q: %v", in, err)
 				}
-				if need = more; n == 0 {
+				need = more
+				if n == 0 {
 					if at+need > len(in) {
 						t.Fatalf("%q: there are %d bytes, it wants %d", in, len(in)-at, need)
 					}

@@ -195,7 +195,8 @@ func (g *Gate) work(h *Handshake) {
 	for h != nil {
 		h.run()
 		g.mu.Lock()
-		if h = nil; len(g.waiting) > 0 {
+		h = nil
+		if len(g.waiting) > 0 {
 			h, g.waiting = g.waiting[0], g.waiting[1:]
 		} else {
 			g.running--

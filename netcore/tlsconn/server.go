@@ -289,7 +289,8 @@ func (c *sniffingConn) begin() {
 }
 
 func (c *sniffingConn) Read(p []byte) (int, error) {
-	if c.once.Do(c.begin); c.err != nil {
+	c.once.Do(c.begin)
+	if c.err != nil {
 		return 0, c.err
 	}
 	n, err := c.inside.Read(p)
@@ -300,7 +301,8 @@ func (c *sniffingConn) Read(p []byte) (int, error) {
 }
 
 func (c *sniffingConn) Write(p []byte) (int, error) {
-	if c.once.Do(c.begin); c.err != nil {
+	c.once.Do(c.begin)
+	if c.err != nil {
 		return 0, c.err
 	}
 	return c.inside.Write(p)

@@ -101,7 +101,8 @@ func (r *Reply) Append(dst []byte) []byte {
 func (r *Reply) Decode(b []byte) error {
 	d := decoder{rest: b}
 	*r = Reply{Outcome: Outcome(d.byte()), Key: d.bytes()}
-	if r.Results = d.rest; d.failed {
+	r.Results = d.rest
+	if d.failed {
 		return ErrMalformed
 	}
 	return nil

@@ -153,7 +153,8 @@ func (r *Request) DecodeArgs(args []byte) error {
 	if in.Err() != nil {
 		return in.Err()
 	}
-	if r.Age = time.Duration(min(d.uvarint(), uint64(maxAge.Microseconds()))) * time.Microsecond; d.failed || len(d.rest) > 0 {
+	r.Age = time.Duration(min(d.uvarint(), uint64(maxAge.Microseconds()))) * time.Microsecond
+	if d.failed || len(d.rest) > 0 {
 		return ErrMalformed
 	}
 	return nil

@@ -69,7 +69,8 @@ func coldStages(s *session) (stages []stage) {
 			r.write(perf.Sequential, coldSortKeys)
 			s.withTable(t, func(table *clientlib.Table) error { return perf.FillCounters(s.ctx, table, w, r.counters()) })
 			s.compact(t)
-			if r.compacted(); i == len(s.counts)-1 {
+			r.compacted()
+			if i == len(s.counts)-1 {
 				r.onStorage()
 				r.inUse()
 				s.withTable(t, r.deleted)
@@ -105,7 +106,8 @@ func (r coldRun) show(data, note string, m *sample) *sample {
 func (r coldRun) gets(t *target, data string, records uint64) {
 	c := closed(t, perf.Get, 1, coldDepth)
 	c.Work.Records = records
-	if program, err := officialProgram(); c.Ops > 0 {
+	program, err := officialProgram()
+	if c.Ops > 0 {
 		r.footnote("the official Go client is measured only with --duration")
 	} else if err != nil {
 		r.footnote(err.Error())

@@ -228,7 +228,8 @@ func (s *session) printResults() {
 	if s.json || len(s.results) == 0 || s.row.live && s.rounds == 1 && s.results[0].baseline == nil {
 		return
 	}
-	if s.printed = nil; s.rounds > 1 {
+	s.printed = nil
+	if s.rounds > 1 {
 		s.printf("medians of %d rounds", s.rounds)
 	}
 	first := func(r *result) int {

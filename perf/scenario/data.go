@@ -43,7 +43,8 @@ func randomRecords(n, size int) generator {
 		for i := range n {
 			var bits uint64
 			for j := range value {
-				if bits >>= 4; j%16 == 0 {
+				bits >>= 4
+				if j%16 == 0 {
 					bits = rnd.Uint64()
 				}
 				value[j] = "0123456789abcdef"[bits%16]

@@ -49,7 +49,8 @@ func TestGateMeasuresBothSides(t *testing.T) {
 			}
 		}
 	}
-	if s.runStage(set); !s.ok() || len(s.results) != 2*len(set.loads) {
+	s.runStage(set)
+	if !s.ok() || len(s.results) != 2*len(set.loads) {
 		t.Fatalf("%d results: %v\n%s", len(s.results), context.Cause(s.ctx), s.stderr)
 	}
 	for _, r := range s.results {

@@ -149,7 +149,8 @@ func (t *trial) awaitRecovery(probe perf.Config, usual time.Duration) finding {
 	r, ended := recovery{usual: usual}, time.Now()
 	probe.Duration = longestRecovery
 	err := perf.RunIntervals(t.ctx, probe, intervalsIn(longestRecovery), func(in *perf.Report) error {
-		if r.add(in.Started.Sub(ended), in); r.complete() {
+		r.add(in.Started.Sub(ended), in)
+		if r.complete() {
 			return errRecovered
 		}
 		return nil
@@ -234,7 +235,8 @@ func (t *trial) memory() (peak conf.Size, ended []string) {
 // report keeps findings for the table, unless the session has failed.
 func (t *trial) report(situation string, findings ...finding) {
 	for _, f := range findings {
-		if f.situation = situation; t.ok() {
+		f.situation = situation
+		if t.ok() {
 			t.findings = append(t.findings, f)
 		}
 	}

@@ -73,7 +73,8 @@ func redisStages(s *session) []stage {
 					rates[t] = calibrate(s, t.redis, l, c.Warmup)
 				}
 				m := redisBenchmark(s, t.redis, l, cmp.Or(int(c.Ops), max(int(rates[t]*c.Duration.Seconds()), calibrationOps)))
-				if rates[t] = m.PerSec; c.Ops > 0 { // redis-benchmark fails at the first error reply
+				rates[t] = m.PerSec
+				if c.Ops > 0 { // redis-benchmark fails at the first error reply
 					_, _ = fmt.Fprintf(c.Progress, "%d operations succeeded, 0 failed\n", m.Ops)
 				}
 				return m

@@ -107,7 +107,8 @@ func (o *options) run(ctx context.Context, stdout, stderr io.Writer) error {
 	for _, st := range stages {
 		s.runConfirmed(st)
 	}
-	if s.cleanUp(0); o.row.print != nil {
+	s.cleanUp(0)
+	if o.row.print != nil {
 		o.row.print(s)
 	} else {
 		s.printResults()
@@ -198,7 +199,8 @@ func (s *session) compare(targets []*target, loads []load, rounds int) []*result
 			}
 		}
 	}
-	if s.round = 0; !s.ok() {
+	s.round = 0
+	if !s.ok() {
 		return nil
 	}
 	return slices.DeleteFunc(results, func(r *result) bool { return len(r.rounds) == 0 })
@@ -251,7 +253,8 @@ func (s *session) perform(c perf.Config) *sample {
 		return m
 	}
 	if r, err := perf.Run(s.ctx, c); s.check(err) {
-		if m.Report = *r; r.Ops == 0 && c.Until == nil {
+		m.Report = *r
+		if r.Ops == 0 && c.Until == nil {
 			s.check(fmt.Errorf("%v: %w: %v", &c.Work, errNothing, r.Errors))
 		}
 	}

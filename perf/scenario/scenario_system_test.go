@@ -34,7 +34,8 @@ func runScenario(t *testing.T, want runs, args ...string) string {
 	out, progress := scenarioOutput(t, append(args, "--steady")...)
 	got := runs{}
 	for _, r := range outcomes(progress) {
-		if got[r.succeeded]++; r.failed > 0 {
+		got[r.succeeded]++
+		if r.failed > 0 {
 			t.Errorf("%d operations failed", r.failed)
 		}
 	}

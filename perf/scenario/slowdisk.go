@@ -54,7 +54,8 @@ func slowDisk(s *session, t *target, delay time.Duration) {
 	s.check(perf.RunIntervals(s.ctx, c, secondsBefore+secondsSlow, func(r *perf.Report) error {
 		l := r.All
 		_, _ = fmt.Fprintf(s.stderr, "second %d: p90 %v, p99 %v, %d failed\n", len(seconds)-secondsBefore, l.P90, l.P99, r.Failed)
-		if failed += r.Failed; r.Ops == 0 || r.Failed > 0 {
+		failed += r.Failed
+		if r.Ops == 0 || r.Failed > 0 {
 			l.P90, l.P99 = time.Second, time.Second
 		}
 		if seconds = append(seconds, l); len(seconds) == secondsBefore {
@@ -62,7 +63,8 @@ func slowDisk(s *session, t *target, delay time.Duration) {
 		}
 		return nil
 	}))
-	if cancel(); tracer.Process != nil {
+	cancel()
+	if tracer.Process != nil {
 		_ = tracer.Wait() // it was killed; judgeSlowDisk notices if it had no effect
 	}
 	if s.ctx.Err() == nil {

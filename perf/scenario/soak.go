@@ -75,7 +75,8 @@ func soak(s *session, t *target) {
 	points := runSoak(s, t, c, beside, disks)
 	flushes, compactions := backgroundWork(s, t)
 	s.printf("%d flushes and %d compactions; the chart is in %s", flushes, compactions, s.output)
-	if s.compact(t); s.ok() {
+	s.compact(t)
+	if s.ok() {
 		compacted := points[len(points)-1]
 		compacted.disk, _ = disks.take()
 		s.findings = append(judgeSoak(points, compacted), judgeStalls(points)...)

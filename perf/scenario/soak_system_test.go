@@ -47,7 +47,8 @@ func TestSoakChurnKeepsItsLiveData(t *testing.T) {
 			t.Errorf("disk use %+v", disk)
 		}
 	}
-	if s.runStage(st); !s.ok() {
+	s.runStage(st)
+	if !s.ok() {
 		t.Fatalf("%v\n%s", context.Cause(s.ctx), s.stderr)
 	}
 }

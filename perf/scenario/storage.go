@@ -136,7 +136,8 @@ func (r *storageRun) phase(c perf.Config) *sample {
 	var m *sample
 	var files int64
 	used, err := perf.Observe(c.Processes, func() error {
-		if m = r.perform(c); writes {
+		m = r.perform(c)
+		if writes {
 			files = r.settledFiles()
 		}
 		return nil

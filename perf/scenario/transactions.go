@@ -107,7 +107,8 @@ func (s *session) calls(t *target, c perf.Config, f call) *sample {
 	m := &sample{extra: values{}}
 	if t.etcd != nil {
 		leader, err := t.etcd.Leader(s.ctx)
-		if c.Driver = leader; !s.check(err) {
+		c.Driver = leader
+		if !s.check(err) {
 			return m
 		}
 	}

@@ -229,7 +229,8 @@ func killPrimary(s *session, t *target, c perf.Config) *sample {
 	})
 	close(stop)
 	m := <-loaded
-	if m.extra = times; s.ok() && s.check(t.cluster.Start(victim)) {
+	m.extra = times
+	if s.ok() && s.check(t.cluster.Start(victim)) {
 		s.awaitHealthy(t, benchTable, s.servers)
 	}
 	return m

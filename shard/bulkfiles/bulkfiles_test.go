@@ -55,7 +55,8 @@ func TestSorter(t *testing.T) {
 			if err := s.add(source, part, []byte(key), []byte("head"), []byte(value)); err != nil {
 				t.Fatal(err)
 			}
-			if added[part]++; source >= want[part][key].source {
+			added[part]++
+			if source >= want[part][key].source {
 				want[part][key] = winner{source, "head" + value}
 			}
 		}

@@ -47,7 +47,8 @@ func TestDamagedFileLosesNothing(t *testing.T) {
 			l := newLayout(t, s)
 			var im image
 			var acked *history
-			if t.Run("history", func(t *testing.T) { acked, im = makeHistory(l.run(t, time.Minute)) }); im == nil {
+			t.Run("history", func(t *testing.T) { acked, im = makeHistory(l.run(t, time.Minute)) })
+			if im == nil {
 				return
 			}
 			orders := []order{first, together, last}

@@ -38,7 +38,8 @@ func TestBlockingCommandsFindNothingAsInRedis(t *testing.T) {
 				}
 				c.out = nil
 				c.send(pipeline)
-				if w.pass(20 * time.Millisecond); string(c.out) != want {
+				w.pass(20 * time.Millisecond)
+				if string(c.out) != want {
 					t.Errorf("RESP%s, %s: got %q, want %q", protocol, pipeline, c.out, want)
 				}
 			}

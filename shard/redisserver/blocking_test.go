@@ -257,7 +257,8 @@ func TestBlockedCommandsAreWokenByTheWrite(t *testing.T) {
 		waiter.got("")
 		w.client(c[1]) // the clock stands still
 		waiter.got(c[2] + " +PONG")
-		if w.pass(blocking.SweepInterval); !w.queues.Empty() {
+		w.pass(blocking.SweepInterval)
+		if !w.queues.Empty() {
 			t.Errorf("%s is still in a queue", c[0])
 		}
 	}
@@ -290,10 +291,12 @@ func TestIdleCommandsMakeNoAttempts(t *testing.T) {
 		w.client("blpop k 0")
 	}
 	w.writes = 0
-	if w.pass(time.Minute); w.writes != 0 {
+	w.pass(time.Minute)
+	if w.writes != 0 {
 		t.Errorf("%d attempts in an idle minute", w.writes)
 	}
-	if w.client("rpush k x"); w.writes != 3 {
+	w.client("rpush k x")
+	if w.writes != 3 {
 		t.Errorf("%d writes, want the push, the pop and one more attempt", w.writes)
 	}
 }

@@ -252,7 +252,8 @@ func (b *blocked) try(i int) {
 	}
 	b.crosses = req.CrossTag
 	code := proto.CodeRedisRead
-	if b.tryingAt = i; b.queue != "" {
+	b.tryingAt = i
+	if b.queue != "" {
 		code = proto.CodeRedisWrite
 	}
 	if !b.send(&b.trying, code, hash, b.conn.encode(&b.conn.db.scope, nil, hash, &req)) {
@@ -315,7 +316,8 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 		b.reply = c.server.missingTable(c.db.table.Name)
 		c.host.Soon()
 	}
-	if r.seen = view.Map; view.Map == nil || view.Gone != proto.ErrOK {
+	r.seen = view.Map
+	if view.Map == nil || view.Gone != proto.ErrOK {
 		return false
 	}
 	layout := keystore.LayoutNamed(view.Map.RedisLayout)
@@ -339,7 +341,8 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	if code.TakesID() {
 		r.attempts.identify(c.host, g, c.host.Now())
 	}
-	if call.ID, _ = r.attempts.link.Send(nil, route.Destination{}, route.OrderAll); r.attempts.Identified() {
+	call.ID, _ = r.attempts.link.Send(nil, route.Destination{}, route.OrderAll)
+	if r.attempts.Identified() {
 		c.calls.watch()
 	}
 	r.seq, r.sent, r.at = call.Seq, true, c.host.Now()+int64(c.server.Limits.Reply)
@@ -367,7 +370,8 @@ func (b *blocked) take(r *proto.Reply) {
 	delete(b.bySeq, r.Seq)
 	b.changed, b.firstReady = append(b.changed, i), min(b.firstReady, i)
 	var m blocking.Response
-	switch w := &b.waits[i]; {
+	w := &b.waits[i]
+	switch {
 	case r.Code() != proto.ErrOK:
 		b.waitFailed(w, route.Replied, r.Code())
 	case proto.UnmarshalArgs(r.Body, &m) != nil:

@@ -203,7 +203,8 @@ func (l *calls) end(call *Call, result, reply []byte) {
 // remove takes a call from the list, and frees its resources.
 func (l *calls) remove(c *Call) {
 	l.list[l.indexOf(c.place)] = nil
-	if c.attempts.release(); c.Seq != c.place {
+	c.attempts.release()
+	if c.Seq != c.place {
 		delete(l.renumbered, c.Seq)
 	}
 	if len(l.waiting) > 0 { // one of them may have waited for it
@@ -362,7 +363,8 @@ func (l *calls) send(call *Call) {
 		return
 	}
 	g := proto.GPID{App: view.Map.App, Part: part}
-	if call.ID = (proto.WriteID{}); call.write && !l.chain(call, g, now) {
+	call.ID = (proto.WriteID{})
+	if call.write && !l.chain(call, g, now) {
 		return
 	}
 	if call.attempts.Identified() {
@@ -399,7 +401,8 @@ func (l *calls) returned(call *Call) {
 		call.sent = false
 		call.attempts.link.Returned()
 		l.dropEarly(call)
-		if l.window.leave(&call.flight); len(l.waiting) > 0 || l.earlyBytes > 0 {
+		l.window.leave(&call.flight)
+		if len(l.waiting) > 0 || l.earlyBytes > 0 {
 			l.conn.host.Soon()
 		}
 	}
@@ -529,7 +532,8 @@ func (c *Conn) take(r *proto.Reply) {
 		c.calls.keepEarly(call, r.Body)
 		return
 	}
-	if c.calls.returned(call); code != proto.ErrOK {
+	c.calls.returned(call)
+	if code != proto.ErrOK {
 		c.calls.retryOrFail(call, route.Replied, code)
 		return
 	}

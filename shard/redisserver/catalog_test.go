@@ -192,7 +192,8 @@ func (h *catalogHost) pass(d time.Duration) {
 func (h *catalogHost) settle() (replies []string) {
 	h.t.Helper()
 	for end := h.now + int64(time.Minute); len(h.input) > 0 || !h.conn.replies.idle() || h.conn.alone > 0; {
-		if h.pass(time.Millisecond); h.now > end || h.closed != nil {
+		h.pass(time.Millisecond)
+		if h.now > end || h.closed != nil {
 			h.t.Fatalf("no end after the replies %.200q; closed with %v", h.out, h.closed)
 		}
 	}

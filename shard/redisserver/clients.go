@@ -192,7 +192,8 @@ func listClients(c *Conn, cmd *command) verdict {
 	if c.inquiryWaits(cmd) {
 		return postpone
 	}
-	if user := c.host.User(); !c.host.MayMonitor() {
+	user := c.host.User()
+	if !c.host.MayMonitor() {
 		filter.User = &user
 	}
 	in := c.newInquiry(c.seesAllServers())

@@ -296,7 +296,8 @@ func (c *Conn) answered(number uint64, part int, text []byte) {
 		return
 	}
 	c.wide.partAnswered(number, text)
-	if c.replies.fill(number, part, text, c.v3); c.replies.cut {
+	c.replies.fill(number, part, text, c.v3)
+	if c.replies.cut {
 		c.ending = ErrUnknownOutcome
 	}
 	c.flushReplies()
@@ -326,7 +327,8 @@ func (c *Conn) flushReplies() {
 
 // decide ends the wait of a timeout for the rest of its pipeline.
 func (c *Conn) decide() {
-	if c.deciding = false; c.undecided && !c.closed {
+	c.deciding = false
+	if c.undecided && !c.closed {
 		c.replies.pipeline.overdue = true
 		c.flushReplies()
 	}

@@ -46,7 +46,8 @@ func TestWhatClientsSayOfThemselves(t *testing.T) {
 		{"copy {t}a {t}c db 1", otherDatabase}, {"multi", "+OK"}, {"copy {t}a {t}c db 1", otherDatabase},
 	} {
 		h.out = nil
-		if h.run([]byte(step[0] + "\r\n")); !strings.Contains(string(h.out), step[1]) {
+		h.run([]byte(step[0] + "\r\n"))
+		if !strings.Contains(string(h.out), step[1]) {
 			t.Errorf("%s: %q, want %q", step[0], h.out, step[1])
 		}
 	}

@@ -161,7 +161,8 @@ func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 // routeSpread is the end of Conn.route for a command that goes to its keys.
 func (c *Conn) routeSpread(cmd *command) verdict {
 	tags := &c.tags
-	if tags.reset(); cmd.blocks { // it runs alone
+	tags.reset()
+	if cmd.blocks { // it runs alone
 		if cmd.at.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
 			return verdict("ERR " + strings.ToUpper(cmd.Name) + " that blocks on keys of several hash tags" + redis.NeedsSingle)
 		}
@@ -180,7 +181,8 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 		}
 		return proceed
 	}
-	if tags.addCommand(cmd); len(tags.hashes) == 0 {
+	tags.addCommand(cmd)
+	if len(tags.hashes) == 0 {
 		tags.add(cmd.at.Hash)
 	}
 	switch c.turnOf(tags, cmd.write, signals) {

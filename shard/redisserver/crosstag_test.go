@@ -25,7 +25,8 @@ func (h *scriptedHost) reply(code proto.ErrCode, text string) (next proto.RedisR
 	h.t.Helper()
 	n := len(h.sent)
 	h.answer(h.sent[n-1], code, valueResult([]byte(text)))
-	if h.conn.Resume(); len(h.sent) > n {
+	h.conn.Resume()
+	if len(h.sent) > n {
 		if err := next.DecodeArgs(h.sent[n].call.Args); err != nil || len(h.sent) > n+1 {
 			h.t.Fatalf("%d further requests, %v", len(h.sent)-n, err)
 		}

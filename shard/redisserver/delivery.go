@@ -28,7 +28,8 @@ func (t *cache) delays(number uint64, text []byte) bool {
 	}
 	a := c.replies.at(number)
 	delivers, crossed := a.delivers && text[0] != '-' && !redis.Empty(text), a.crossed
-	if a.delivers, a.crossed = false, false; !delivers && !crossed || !t.client.Relies() {
+	a.delivers, a.crossed = false, false
+	if !delivers && !crossed || !t.client.Relies() {
 		return false
 	}
 	if !c.server.hasVersion(clusterversion.InvalidationBarriers) {

@@ -75,7 +75,8 @@ func (c *Conn) PeerEnded() {
 		d.waited = time.Duration(d.at - c.blocked.started)
 	case l.next < len(l.list) && l.list[l.next].attempted:
 		oldest := l.list[l.next]
-		if d.waited = l.waited(oldest, d.at); d.timedOut() {
+		d.waited = l.waited(oldest, d.at)
+		if d.timedOut() {
 			d.routes = oldest.seen
 		}
 	case c.asking != 0:
@@ -161,7 +162,8 @@ func (c *Conn) stop() {
 	if d := &c.departure; !d.ended || d.stopped || planted(WaitOutFailover) {
 		return
 	}
-	if c.departure.stopped = true; c.ending == nil || c.ending == io.EOF {
+	c.departure.stopped = true
+	if c.ending == nil || c.ending == io.EOF {
 		c.ending = ErrStoppedByOutage
 	}
 	c.host.After(0, func() { // a reply may be half written

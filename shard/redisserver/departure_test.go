@@ -90,7 +90,8 @@ func TestHalfClosedConnectionRetriesWhileThePartitionServes(t *testing.T) {
 			want += fmt.Sprint(":", i+1, " ")
 		}
 		rest := h.halfClose(strings.Repeat("incr k;", 2*firstWindow)+"ping", 0)
-		if fault(h); h.serveRest(rest) != want+"+PONG" || h.closed != io.EOF {
+		fault(h)
+		if h.serveRest(rest) != want+"+PONG" || h.closed != io.EOF {
 			t.Errorf("%s: got %q, and then %v", name, h.out, h.closed)
 		}
 	}
@@ -162,7 +163,8 @@ func TestTimedOutClientStartsNothingAfterALaterStall(t *testing.T) {
 	n, _, _ := h.conn.Data(rest)
 	h.pass(2 * stuckAfter)
 	sent := len(h.sent)
-	if got := h.serveRest(rest[n:]); len(h.sent) != sent || h.closed != ErrStoppedByOutage {
+	got := h.serveRest(rest[n:])
+	if len(h.sent) != sent || h.closed != ErrStoppedByOutage {
 		t.Errorf("got %q after %d more requests, and then %v", got, len(h.sent)-sent, h.closed)
 	}
 }
@@ -205,7 +207,8 @@ func TestAbandonedReadsEndWithTheirConnection(t *testing.T) {
 	for pipeline, closes := range map[string]bool{"strlen k": true, "incr k": false} {
 		h := newFailoverHost(t, 1)
 		h.halfClose(pipeline, abandonedAfter)
-		if h.conn.InputConsumed(); (h.closed != nil) != closes {
+		h.conn.InputConsumed()
+		if (h.closed != nil) != closes {
 			t.Errorf("%s: closed with %v", pipeline, h.closed)
 		}
 	}
@@ -263,7 +266,8 @@ func TestWriteAcrossTagsIsCancelledForADepartedClient(t *testing.T) {
 	} {
 		for _, pipeline := range crossingWrites {
 			h := departFromSpread(t, pipeline, tc.wait, tc.silence)
-			if h.pass(tc.open - time.Millisecond); len(h.cancelled) > 0 {
+			h.pass(tc.open - time.Millisecond)
+			if len(h.cancelled) > 0 {
 				t.Errorf("%s, %s: it was cancelled early", name, pipeline)
 			}
 			h.pass(minClientTimeout + 2*time.Millisecond)
@@ -273,7 +277,8 @@ func TestWriteAcrossTagsIsCancelledForADepartedClient(t *testing.T) {
 			}
 			h.answer(write, proto.ErrBusy, nil) // the home has ended it
 			sent := len(h.sent)
-			if h.pass(stuckAfter); len(h.sent) > sent {
+			h.pass(stuckAfter)
+			if len(h.sent) > sent {
 				t.Errorf("%s, %s: it was sent again", name, pipeline)
 			}
 		}

@@ -110,7 +110,8 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 		}
 		pipe.unread = consumed+n < len(in)
 		served := len(c.parser.Words) == 0 || c.serve(c.parser.Words, in[consumed:consumed+n])
-		if pipe.unread = true; !served {
+		pipe.unread = true
+		if !served {
 			c.stall()
 			return consumed, 0, nil
 		}
@@ -126,7 +127,8 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	}
 	c.backlog = false
 	pipe.inputEnded(now)
-	if c.calls.outage.end(); c.undecided {
+	c.calls.outage.end()
+	if c.undecided {
 		c.flushReplies()
 	}
 	return consumed, 0, nil
@@ -173,10 +175,12 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		c.scripts.abandon()
 		c.sayText(c.refuse(cmd, v))
 	}
-	if c.replies.mutes, c.replies.delivers = false, false; v == postpone {
+	c.replies.mutes, c.replies.delivers = false, false
+	if v == postpone {
 		return false
 	}
-	if c.replyModeServed(); c.cache != nil {
+	c.replyModeServed()
+	if c.cache != nil {
 		c.cache.served(cmd)
 	}
 	return true

@@ -41,7 +41,8 @@ func (l *calls) dropEarly(call *Call) {
 }
 
 func (l *calls) countEarly(bytes int) {
-	if l.earlyBytes += bytes; bytes != 0 && !l.conn.closed {
+	l.earlyBytes += bytes
+	if bytes != 0 && !l.conn.closed {
 		l.conn.host.Queued(bytes)
 	}
 }

@@ -82,7 +82,8 @@ func comparableReply(line, reply string) string {
 func finishScan(session func(...string) []string, line, reply string) (keys string) {
 	for reply[0] == '*' {
 		cursor, rest, _, _ := cutPage([]byte(reply))
-		if keys += string(rest); string(cursor) == "0" {
+		keys += string(rest)
+		if string(cursor) == "0" {
 			return keys
 		}
 		reply = session(strings.Replace(line, `"0"`, string(cursor), 1))[0]
@@ -146,7 +147,8 @@ func TestEmptyArgumentsLikeRedis(t *testing.T) {
 				setups = append(setups, commandList(`hset @h "" v;sadd @e "";zadd @z 1 ""`))
 			}
 			for _, setup := range setups {
-				if compare(setup, emptied); cmd.Route == redis.ToTable && !strings.HasPrefix(cmd.Name, "flush") {
+				compare(setup, emptied)
+				if cmd.Route == redis.ToTable && !strings.HasPrefix(cmd.Name, "flush") {
 					compare(setup, "multi", emptied, "exec")
 				}
 			}

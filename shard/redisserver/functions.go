@@ -52,7 +52,8 @@ func callFunction(c *Conn, cmd *command) verdict {
 	if !ready || s.active {
 		found, ready = s.await(cmd.words, func(done func(scriptResult)) { s.fetchLibrary(name, done) })
 	}
-	switch use.asks = found.asks; {
+	use.asks = found.asks
+	switch {
 	case !ready:
 		return postpone
 	case found.failure != nil:

@@ -60,7 +60,8 @@ func TestLookupsOfScriptsAndOfNativeHashesAreCounted(t *testing.T) {
 	var b engine.BatchBuilder
 	b.Delete(p.work.Locate(keystore.Layout{Single: true}.HashKey(nil), []byte("h")).Head())
 	p.apply(t, p.store, b.Bytes())
-	if p.do("hget h f", "hgetall h", "exists h"); p.Hits != 4 || p.Misses != 1 {
+	p.do("hget h f", "hgetall h", "exists h")
+	if p.Hits != 4 || p.Misses != 1 {
 		t.Errorf("a hash without a head: %d hits and %d misses", p.Hits, p.Misses)
 	}
 }
@@ -76,13 +77,15 @@ func TestExpiredKeyIsCountedOnce(t *testing.T) {
 		want            int64
 	}{{0, 0, 0}, {1, 0, 3}, {1, 600, 4}, {1000, 0, 4}} {
 		p.env.NowEpoch, p.env.NowMillis = 300_000_000+uint32(step.seconds), uint16(step.millis)
-		if p.do(read, read); p.Expired != step.want {
+		p.do(read, read)
+		if p.Expired != step.want {
 			t.Errorf("after %d.%03d s: %d expired keys, want %d", step.seconds, step.millis, p.Expired, step.want)
 		}
 	}
 	p.do("sadd s y", "xadd x * f v", "set a 1 ex 1")
 	p.env.NowEpoch += 2
-	if p.do(read); p.Expired != 5 {
+	p.do(read)
+	if p.Expired != 5 {
 		t.Errorf("%d expired keys after one has expired again", p.Expired)
 	}
 }

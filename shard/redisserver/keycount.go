@@ -31,7 +31,8 @@ func dbsize(c *Conn, _ *command) verdict {
 		},
 		take: func(text []byte) (next, reply []byte) {
 			next, n, ok := cutCount(text)
-			if total += n; !ok {
+			total += n
+			if !ok {
 				return nil, text
 			}
 			return next, nil
@@ -183,7 +184,8 @@ func countTable(c *Conn, table *routes.Table, done func(keys int)) {
 	if int64(time.Since(processStart)) < r.restEnds {
 		r.budget = 1
 	}
-	if r.partsLeft = len(r.serving); len(r.from) > 0 {
+	r.partsLeft = len(r.serving)
+	if len(r.from) > 0 {
 		r.partsLeft++ // the beginning of this partition was counted earlier
 	}
 	if layout := keystore.LayoutNamed(view.Map.RedisLayout); layout.Single {
@@ -223,7 +225,8 @@ func (r *countRun) request() {
 	}
 	call.then = func(result, _ []byte) {
 		var m proto.ReadResponse
-		if r.call = nil; outdated {
+		r.call = nil
+		if outdated {
 			done := r.done
 			r.done = nil
 			c.host.After(0, func() { countTable(c, r.table, done) })
@@ -261,7 +264,8 @@ func (r *countRun) take(text []byte) (more bool) {
 	if !ok {
 		return false
 	}
-	if r.readable = true; r.estimates {
+	r.readable = true
+	if r.estimates {
 		r.noteEstimate(keys)
 	} else {
 		r.counted += keys
@@ -279,7 +283,8 @@ func (r *countRun) take(text []byte) (more bool) {
 func (r *countRun) noteEstimate(keys int) {
 	const fewKeys = 100
 	old := r.counts[r.part]
-	if r.answered = append(r.answered, r.part); old == notCounted {
+	r.answered = append(r.answered, r.part)
+	if old == notCounted {
 		old = r.mean()
 	}
 	if max(keys-old, old-keys) <= max(old/5, fewKeys) {

@@ -42,13 +42,16 @@ func parseKill(args [][]byte) (k killRequest, problem verdict) {
 
 func (k *killRequest) set(option, value string) (problem verdict) {
 	n, err := strconv.ParseInt(value, 10, 64)
-	switch f := &k.filter; option {
+	f := &k.filter
+	switch option {
 	case "id":
-		if f.IDs = []int64{n}; err != nil || n <= 0 {
+		f.IDs = []int64{n}
+		if err != nil || n <= 0 {
 			return "ERR client-id should be greater than 0"
 		}
 	case "maxage":
-		if f.MinAgeSeconds = n; err != nil {
+		f.MinAgeSeconds = n
+		if err != nil {
 			return "ERR maxage is not an integer or out of range"
 		} else if n <= 0 {
 			return "ERR maxage should be greater than 0"
@@ -60,7 +63,8 @@ func (k *killRequest) set(option, value string) (problem verdict) {
 	case "laddr":
 		f.LocalAddress = &value
 	case "user":
-		if k.user = value; value == "" {
+		k.user = value
+		if value == "" {
 			return "ERR No such user ''"
 		}
 	case "skipme":
@@ -83,7 +87,8 @@ func killClients(c *Conn, cmd *command) verdict {
 	if k.user != "" && k.user != c.userName() && c.host.(broker).Restricted() {
 		return "NOPERM only an administrator may kill the connections of another user"
 	}
-	if user := c.host.User(); c.host.(broker).Restricted() {
+	user := c.host.User()
+	if c.host.(broker).Restricted() {
 		k.filter.User = &user
 	}
 	return c.inquire(cmd, "client kill", (*database).oneServer, func(in *inquiry) {

@@ -47,7 +47,8 @@ func latency(c *Conn, cmd *command) verdict {
 	everywhere := func(d *database) bool { return d.oneServer() && c.server.hasVersion(clusterversion.ClusterLatency) }
 	return c.inquire(cmd, "latency", everywhere, func(in *inquiry) {
 		in.ask(&inspect.Query{Latency: true}, func(reports []inspect.Report) {
-			switch events := latencyEvents(reports, names); {
+			events := latencyEvents(reports, names)
+			switch {
 			case resets:
 				resetLatency(in, events)
 			case history:

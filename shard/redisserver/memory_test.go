@@ -72,7 +72,8 @@ func TestScriptCacheStaysWithinItsShare(t *testing.T) {
 	if held := int(budget.Usage(membudget.Scripts).Held); held == 0 || held > budget.ScriptCacheLimit() {
 		t.Errorf("the cache holds %d bytes of %d", held, budget.ScriptCacheLimit())
 	}
-	if cache.flush("t"); budget.Usage(membudget.Scripts).Held != 0 {
+	cache.flush("t")
+	if budget.Usage(membudget.Scripts).Held != 0 {
 		t.Error("an empty cache holds memory")
 	}
 }
@@ -107,7 +108,8 @@ func TestLargeCommandWaitsInTheInputForMemory(t *testing.T) {
 		t.Fatalf("an answered command holds %d bytes", held())
 	}
 	second.now += int64(roomPause)
-	if second.step(); second.held || offer(second, mget) != len(mget) || held() < 10_000*largeWordBytes {
+	second.step()
+	if second.held || offer(second, mget) != len(mget) || held() < 10_000*largeWordBytes {
 		t.Fatalf("the waiting command has not started: %d bytes", held())
 	}
 
@@ -118,7 +120,8 @@ func TestLargeCommandWaitsInTheInputForMemory(t *testing.T) {
 	if want := strings.Repeat("-"+redis.NoMemory+"\r\n", 2); string(third.out) != want || len(third.sent) > 0 {
 		t.Errorf("without memory: %.100q", third.out)
 	}
-	if second.conn.Closed(); held() != 0 {
+	second.conn.Closed()
+	if held() != 0 {
 		t.Errorf("a closed connection holds %d bytes", held())
 	}
 }
@@ -142,10 +145,12 @@ func TestReadWaitsForMemoryWhileOtherRepliesDrain(t *testing.T) {
 			}
 		}
 	}
-	if refuseFor(3*RequestTimeout, true); len(h.out) > 0 {
+	refuseFor(3*RequestTimeout, true)
+	if len(h.out) > 0 {
 		t.Fatalf("while replies drain: %q", h.out)
 	}
-	if refuseFor(3*RequestTimeout, false); string(h.out) != unavailable {
+	refuseFor(3*RequestTimeout, false)
+	if string(h.out) != unavailable {
 		t.Errorf("while nothing drains: %q", h.out)
 	}
 }

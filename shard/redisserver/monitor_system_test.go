@@ -30,7 +30,8 @@ func TestMonitorQuotesAsRedisDoes(t *testing.T) {
 	c.last("set k " + strings.Repeat("v", maxMonitoredWord+7))
 	m.shows(`[1 client:2] "set" "k" "` + strings.Repeat("v", maxMonitoredWord) + `... (7 more bytes)"`)
 	c.last("del" + strings.Repeat(" k", maxMonitoredLine))
-	if f.pass(2 * idlePoll); len(m.out) > maxMonitoredLine+100 || !strings.HasSuffix(string(m.out), " more arguments)\"\r\n") {
+	f.pass(2 * idlePoll)
+	if len(m.out) > maxMonitoredLine+100 || !strings.HasSuffix(string(m.out), " more arguments)\"\r\n") {
 		t.Errorf("a line of %d bytes", len(m.out))
 	}
 }

@@ -18,7 +18,8 @@ func (c *fleetClient) shows(want ...string) {
 	c.t.Helper()
 	c.fleet.pass(2 * idlePoll)
 	got := strings.Split(monitorTime.ReplaceAllString(string(c.out), ""), "\r\n")
-	if c.out = nil; !slices.Equal(got[:len(got)-1], want) {
+	c.out = nil
+	if !slices.Equal(got[:len(got)-1], want) {
 		c.t.Errorf("%s sees\n%q, want\n%q", c.user, got, want)
 	}
 }
@@ -41,12 +42,14 @@ func TestMonitorShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	ann.shows(`[1 client:3] "set" "shared" "1"`, `[1 client:4] "ping"`)
 
 	f.rights[[2]string{"ann", proto.LayoutSingle}] = 0
-	if f.pass(rightsInterval + idlePoll); ann.closed != errMonitorRevoked {
+	f.pass(rightsInterval + idlePoll)
+	if ann.closed != errMonitorRevoked {
 		t.Errorf("the monitor without permissions was closed with %v", ann.closed)
 	}
 	f.connect(0, "ann").expect([][2]string{{"monitor", "^-NOPERM"}, {"client info", "flags=N"}})
 	admin.last("auth ann ann")
-	if f.pass(2 * idlePoll); admin.closed != errMonitorRevoked {
+	f.pass(2 * idlePoll)
+	if admin.closed != errMonitorRevoked {
 		t.Errorf("the monitor with another login was closed with %v", admin.closed)
 	}
 }
@@ -61,7 +64,8 @@ func TestMonitorOfAHalfClosedConnectionIsAnsweredAndEnds(t *testing.T) {
 		_, _, _ = c.conn.Data(encode("monitor"))
 		c.conn.PeerEnded()
 		c.conn.InputConsumed()
-		if f.pass(idlePoll); string(c.out) != "+OK\r\n" || c.closed == nil {
+		f.pass(idlePoll)
+		if string(c.out) != "+OK\r\n" || c.closed == nil {
 			t.Errorf("%s gets %q, and is closed with %v", user, c.out, c.closed)
 		}
 	}
@@ -93,7 +97,8 @@ func TestMonitorCatchesUpWithASilentServerAndEndsWithReset(t *testing.T) {
 	m.expect([][2]string{{"get a", monitorUsesKeys}, {"client info", "flags=O"}, {"reset", "RESET"}, {"get a", `^\$-1$`}})
 	c.last("get c")
 	m.shows()
-	if f.pass(inspect.WatchLease); slices.ContainsFunc(f.loops, (*inspect.Loop).Watched) {
+	f.pass(inspect.WatchLease)
+	if slices.ContainsFunc(f.loops, (*inspect.Loop).Watched) {
 		t.Error("a loop still records commands")
 	}
 }
@@ -105,18 +110,21 @@ func TestSlowMonitorIsDisconnectedAndKeepsNoMemory(t *testing.T) {
 	stuck, c := f.monitor(0, "admin"), f.connect(1, "ann")
 	stuck.out = make([]byte, maxUnsentMessages+1)
 	c.last("ping")
-	if f.pass(2 * idlePoll); stuck.closed != errSlowSubscriber {
+	f.pass(2 * idlePoll)
+	if stuck.closed != errSlowSubscriber {
 		t.Errorf("the monitor that does not read was closed with %v", stuck.closed)
 	}
 	stuck.conn.Closed()
 
 	behind := f.monitor(0, "admin")
 	c.last(strings.Repeat("echo "+strings.Repeat("x", maxMonitoredWord)+";", 2100) + "ping")
-	if f.pass(2 * idlePoll); behind.closed != errSlowMonitor {
+	f.pass(2 * idlePoll)
+	if behind.closed != errSlowMonitor {
 		t.Errorf("the monitor that has missed commands was closed with %v", behind.closed)
 	}
 	behind.conn.Closed()
-	if f.pass(inspect.WatchLease); budget.Usage(membudget.Subscribers).Held != 0 {
+	f.pass(inspect.WatchLease)
+	if budget.Usage(membudget.Subscribers).Held != 0 {
 		t.Errorf("usage: %+v", budget.Usage(membudget.Subscribers))
 	}
 }

@@ -83,7 +83,8 @@ func setNotifications(c *Conn, cmd *command) verdict {
 	}
 	s := &settingChange{conn: c, letters: classes.String(), reply: c.replyLater()}
 	s.ask(0, func(has bool) {
-		if s.until = c.host.Now() + int64(2*c.server.Limits.Reply); has {
+		s.until = c.host.Now() + int64(2*c.server.Limits.Reply)
+		if has {
 			s.await(0)
 			return
 		}

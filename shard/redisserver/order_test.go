@@ -307,7 +307,8 @@ func (h *fakeHost) run(input []byte) {
 		if len(input) == 0 && h.conn.replies.idle() || h.closed != nil {
 			return
 		}
-		if h.step(); steps > 200_000 {
+		h.step()
+		if steps > 200_000 {
 			h.t.Fatalf("no end: %d bytes, %d answers owed, %d calls wait", len(input), h.conn.replies.size(), len(h.conn.calls.waiting))
 		}
 	}
@@ -388,7 +389,8 @@ func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
 		for i := range keys {
 			input = fmt.Appendf(input, "set {%d}k%d v\r\n", i/2, i)
 		}
-		if h.run(input); string(h.out) != strings.Repeat("+OK\r\n", keys) {
+		h.run(input)
+		if string(h.out) != strings.Repeat("+OK\r\n", keys) {
 			t.Fatalf("seed %d: the replies other than OK are %q", seed, strings.ReplaceAll(string(h.out), "+OK\r\n", ""))
 		}
 	}

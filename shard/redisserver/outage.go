@@ -44,7 +44,8 @@ func (o *outage) lasts(now int64) bool { return now < o.until }
 
 // number returns the number of a call that starts now.
 func (o *outage) number(now int64) uint64 {
-	if o.calls++; o.lasts(now) {
+	o.calls++
+	if o.lasts(now) {
 		o.lastOverdue = o.calls
 	}
 	return o.calls

@@ -64,7 +64,8 @@ func (s *subscriber) reserve(bytes int) bool {
 	if !s.memory.Resize(bytes) {
 		return false
 	}
-	if s.Pushed(bytes); bytes < before || before == 0 {
+	s.Pushed(bytes)
+	if bytes < before || before == 0 {
 		s.readAt = s.conn.host.Now()
 	}
 	s.watchOutbox()
@@ -77,10 +78,12 @@ func (s *subscriber) watchOutbox() {
 	}
 	s.watched = true
 	s.conn.host.After(outboxInterval, func() {
-		if s.watched = false; s.conn.closed || s.conn.ending != nil {
+		s.watched = false
+		if s.conn.closed || s.conn.ending != nil {
 			return
 		}
-		if s.reserve(s.unread()); s.conn.host.Now()-s.readAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.memory.Crowds() {
+		s.reserve(s.unread())
+		if s.conn.host.Now()-s.readAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.memory.Crowds() {
 			s.disconnect(errOutboxMemory)
 		}
 		s.watchOutbox()

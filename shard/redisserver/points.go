@@ -137,7 +137,8 @@ func search(t *geoindex.Tables, q *redis.GeoQuery) ([]geoindex.Result, error) {
 			return nil, err
 		}
 		var ok bool
-		if query.Center, ok = t.Position(values[0]); values[0] == nil {
+		query.Center, ok = t.Position(values[0])
+		if values[0] == nil {
 			return nil, errNoMember
 		} else if !ok {
 			return nil, geoindex.ErrNoCoordinates

@@ -134,7 +134,8 @@ func (p *points) writeString(t *geoindex.Tables, words [][]byte, rule redis.Poin
 		}
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, append(guard, words...)...)}
 		r := []geoindex.Request{{Code: proto.CodeRedisWrite, Hash: proto.KeyHash(key.Hash), Args: p.conn.encode(&p.conn.db.scope, nil, key.Hash, &req)}}
-		if t.Store.Do(r); r[0].Err != nil {
+		t.Store.Do(r)
+		if r[0].Err != nil {
 			return false, r[0].Err
 		}
 		var m proto.ReadResponse

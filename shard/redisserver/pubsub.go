@@ -162,12 +162,14 @@ func texts(words [][]byte) []string {
 // confirm writes the confirmation of a change of subscriptions. name is nil if there was none.
 func (s *subscriber) confirm(w *resp.Writer, kind pubsub.Kind, command string, name *string) {
 	beginPush(w, 3)
-	if w.Text(command); name != nil {
+	w.Text(command)
+	if name != nil {
 		w.Text(*name)
 	} else {
 		w.Null()
 	}
-	if channels, patterns, shards := s.counts(); kind == pubsub.ShardChannel {
+	channels, patterns, shards := s.counts()
+	if kind == pubsub.ShardChannel {
 		w.Int(int64(shards))
 	} else {
 		w.Int(int64(channels + patterns))
@@ -177,7 +179,8 @@ func (s *subscriber) confirm(w *resp.Writer, kind pubsub.Kind, command string, n
 // beginPush begins a push of n elements, which is an array in RESP2.
 func beginPush(w *resp.Writer, n int) {
 	at := len(w.B)
-	if w.Array(n); w.V3 {
+	w.Array(n)
+	if w.V3 {
 		w.B[at] = '>'
 	}
 }
@@ -207,7 +210,8 @@ func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte
 		w.Text(subscriptionNames[kind].message)
 	}
 	w.Bulk(channel)
-	if w.Bulk(payload); now {
+	w.Bulk(payload)
+	if now {
 		c.host.SetOut(w.B)
 	} else {
 		s.held = append(s.held, heldMessage{c.replies.add(answer{text: w.B}), len(w.B)})
@@ -279,7 +283,8 @@ func parsePubSub(words [][]byte) (*pubsub.Query, verdict) {
 	}
 	switch {
 	case (sub == "channels" || sub == "shardchannels") && len(args) <= 1:
-		if q.List = true; len(args) == 1 {
+		q.List = true
+		if len(args) == 1 {
 			if q.Pattern = args[0]; q.Pattern == "*" {
 				q.Pattern = "**" // unlike the default, it does not list the empty channel
 			}

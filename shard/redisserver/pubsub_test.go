@@ -47,7 +47,8 @@ func TestSubscriberMode(t *testing.T) {
 	s.send("unsubscribe;unsubscribe;sunsubscribe a;reset;ping")
 	s.got("*3 $11 unsubscribe $1 a :2 *3 $11 unsubscribe $1 b :1 *3 $11 unsubscribe $-1 :1 " +
 		"*3 $12 sunsubscribe $1 a :0 +RESET +PONG")
-	if w.client("subscribe a").conn.Closed(); !w.hub.Idle() {
+	w.client("subscribe a").conn.Closed()
+	if !w.hub.Idle() {
 		t.Error("subscriptions are left after RESET and a disconnection")
 	}
 }
@@ -70,7 +71,8 @@ func TestSubscribersNeedTheReadPermission(t *testing.T) {
 	s := w.client("subscribe a")
 	s.out, s.denied = nil, true
 	w.client("publish a secret").got(":0")
-	if s.got(""); !errors.Is(s.aborted, errRevoked) {
+	s.got("")
+	if !errors.Is(s.aborted, errRevoked) {
 		t.Errorf("the subscriber was closed with %v", s.aborted)
 	}
 	stranger := w.client("ping")
@@ -91,7 +93,8 @@ func TestSubscriberLimits(t *testing.T) {
 	s.out = make([]byte, maxUnsentMessages+1)
 	p := w.client("publish a x")
 	w.pass(2 * pubsub.MaxLag)
-	if p.got(":0"); !errors.Is(s.aborted, errSlowSubscriber) {
+	p.got(":0")
+	if !errors.Is(s.aborted, errSlowSubscriber) {
 		t.Errorf("the slow subscriber was closed with %v", s.aborted)
 	}
 }
@@ -102,7 +105,8 @@ func TestLongChannelDisconnectsNoSubscriber(t *testing.T) {
 	costly, modest := w.client("psubscribe *"+strings.Repeat("a", 1000)+"b"), w.client("psubscribe a*")
 	p := w.client("publish " + strings.Repeat("a", 30_000) + " x")
 	w.pass(time.Second)
-	if p.got(":1"); costly.aborted != nil || modest.aborted != nil {
+	p.got(":1")
+	if costly.aborted != nil || modest.aborted != nil {
 		t.Errorf("the costly subscriber was closed with %v, the other with %v", costly.aborted, modest.aborted)
 	}
 }
@@ -133,7 +137,8 @@ func TestSubscribersReserveTheirMemory(t *testing.T) {
 	w.client("publish a " + message).got(":1")
 	p := w.client("publish b " + message)
 	p.got("")
-	if w.pass(2 * pubsub.MaxLag); !errors.Is(stuck.aborted, errOutboxMemory) {
+	w.pass(2 * pubsub.MaxLag)
+	if !errors.Is(stuck.aborted, errOutboxMemory) {
 		t.Fatalf("the subscriber that does not read was closed with %v", stuck.aborted)
 	}
 	stuck.conn.Closed()
@@ -141,7 +146,8 @@ func TestSubscribersReserveTheirMemory(t *testing.T) {
 	p.got(":1")
 	reader.out = nil
 	reader.send("unsubscribe")
-	if w.pass(time.Second); reader.aborted != nil || budget.Usage(membudget.Subscribers).Held != 0 {
+	w.pass(time.Second)
+	if reader.aborted != nil || budget.Usage(membudget.Subscribers).Held != 0 {
 		t.Errorf("the reader was closed with %v; usage: %+v", reader.aborted, budget.Usage(membudget.Subscribers))
 	}
 }
@@ -171,7 +177,8 @@ func TestConfiguringNotifications(t *testing.T) {
 	c.send("config get notify-keyspace-events save;config set notify-keyspace-events KEA")
 	w.pass(time.Second)
 	c.got("+OK *4 $4 save $0  $22 notify-keyspace-events $3 gxE -NOPERM not this one")
-	if c.send("config set notify-keyspace-events ?"); !strings.Contains(string(c.out), "Invalid event class") {
+	c.send("config set notify-keyspace-events ?")
+	if !strings.Contains(string(c.out), "Invalid event class") {
 		t.Errorf("an invalid value: %q", c.out)
 	}
 }

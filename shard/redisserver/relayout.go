@@ -76,7 +76,8 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	}
 	switch at, cmd := placeAll(layout, req.Commands); {
 	case !at.Spread, layout.Spread:
-		if req.HashKey, req.CrossTag = at.Hash, at.Spread; at.Spread {
+		req.HashKey, req.CrossTag = at.Hash, at.Spread
+		if at.Spread {
 			l.crossLate(call)
 		}
 		l.rehash(call, proto.KeyHash(at.Hash))

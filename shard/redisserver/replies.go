@@ -120,7 +120,8 @@ func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 		return
 	}
 	if a.split != redis.Whole {
-		if q.fillPart(a, part, text, v3); a.write && a.left == 0 {
+		q.fillPart(a, part, text, v3)
+		if a.write && a.left == 0 {
 			q.pipeline.answered(a.text)
 		}
 		return
@@ -128,7 +129,8 @@ func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 	if a.write {
 		q.pipeline.answered(text)
 	}
-	if a.left = 0; number == q.first && string(text) != timedOut { // it is sent without a copy
+	a.left = 0
+	if number == q.first && string(text) != timedOut { // it is sent without a copy
 		q.sendPart(a, 0, text)
 		return
 	}

@@ -187,7 +187,8 @@ func (l *calls) sendWaiting() {
 		if !l.admits(call, now) || l.paused && l.window.cautious(now) {
 			break
 		}
-		switch call.waits = false; {
+		call.waits = false
+		switch {
 		case call.refusal == proto.ErrBusy && l.deadline(call)-now < int64(minBusyRetry):
 			l.timeOut(call)
 		case !call.write || !call.passed:
@@ -201,7 +202,8 @@ func (l *calls) sendWaiting() {
 	if len(l.waiting) > 0 {
 		list = append(l.waiting, list...)
 	}
-	if l.waiting = list; len(list) == 0 {
+	l.waiting = list
+	if len(list) == 0 {
 		l.conn.unstall()
 	}
 }
@@ -221,11 +223,13 @@ func (c *Call) unexecuted() []byte {
 func (l *calls) timeOut(call *Call) {
 	now, reply := l.conn.host.Now(), call.unexecuted()
 	l.conn.stop()
-	if l.outage.fail(call.partition(), call.refusal, now); l.conn.backlog {
+	l.outage.fail(call.partition(), call.refusal, now)
+	if l.conn.backlog {
 		l.outage.begin(now)
 	}
 	unknown := call.sent && call.write
-	if l.returned(call); unknown {
+	l.returned(call)
+	if unknown {
 		l.giveUp(call)
 	} else {
 		l.finish(call, reply)

@@ -125,7 +125,8 @@ func (s *scanStep) aim(m *route.Map) (reply []byte) {
 		part, id = 0, 0
 	}
 	// A started partition is finished even if it has moved.
-	if s.part = int32(part); id == 0 {
+	s.part = int32(part)
+	if id == 0 {
 		if s.part, s.ended = s.nextListed(s.part); s.ended {
 			return []byte("*2\r\n$1\r\n0\r\n*0\r\n")
 		}
@@ -202,7 +203,8 @@ func keys(c *Conn, cmd *command) verdict {
 		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, pattern, nil} },
 		take: func(text []byte) (next, reply []byte) {
 			next, rest, n, ok := cutPage(text)
-			if total += n; !ok {
+			total += n
+			if !ok {
 				return nil, text
 			}
 			if len(found.B)+len(rest) > keystore.MaxReply {

@@ -134,7 +134,8 @@ func TestPushWaitsForAnEarlierWriteToAnotherTable(t *testing.T) {
 	for _, layout := range allLayouts {
 		h := newCatalogHost(t, layout)
 		h.submit("set {a}job 1;select u;rpush {a}q job")
-		if h.pass(time.Millisecond); len(h.log) != 1 {
+		h.pass(time.Millisecond)
+		if len(h.log) != 1 {
 			t.Errorf("layout %q: %d requests before any reply", layout, len(h.log))
 		}
 	}
@@ -185,7 +186,8 @@ func (h *catalogHost) expectEnd(pipeline string) {
 	h.t.Helper()
 	if h.conn.closed {
 		sent := len(h.log)
-		if h.pass(10 * time.Millisecond); len(h.log) != sent {
+		h.pass(10 * time.Millisecond)
+		if len(h.log) != sent {
 			h.t.Errorf("%.60s: a request was sent for a closed connection", pipeline)
 		}
 		h.expectAtRest()

@@ -36,13 +36,15 @@ const (
 func (u scriptUse) start(c *Conn, call *Call, alone bool) {
 	for _, name := range u.functions {
 		found, leased := c.scripts.leasedLibrary(name)
-		if u.asks = u.asks || found.asks || !leased; leased && !c.db.layout.Single {
+		u.asks = u.asks || found.asks || !leased
+		if leased && !c.db.layout.Single {
 			u.answers = redis.FunctionQuestion(name).AppendAnswer(u.answers, found.text)
 		}
 	}
 	if u.runs || u.changes {
 		d := &dialogue{conn: c, call: call, place: call.place, changes: u.changes, next: call.turn}
-		if call.turn = d.turn; len(u.answers) > 0 {
+		call.turn = d.turn
+		if len(u.answers) > 0 {
 			d.setAnswers(u.answers)
 		}
 	}

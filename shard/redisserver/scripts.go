@@ -92,7 +92,8 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 			}
 		})
 	}
-	if place := call.place; timeout < c.server.Limits.Reply {
+	place := call.place
+	if timeout < c.server.Limits.Reply {
 		c.host.After(timeout, func() {
 			if !c.closed && c.calls.find(place) == call {
 				c.calls.abandon(call)
@@ -131,7 +132,8 @@ func evalHandler(withSource string) handler {
 		case !cmd.queued || !bytes.Equal(found.failure, noScript): // EXEC reports NOSCRIPT
 			return verdict(found.failure[1 : len(found.failure)-2])
 		}
-		if t := c.transaction; cmd.queued {
+		t := c.transaction
+		if cmd.queued {
 			t.scripts.runs, t.scripts.asks = true, t.scripts.asks || found.asks
 			return queueForPrimary(c, cmd)
 		}
@@ -336,7 +338,8 @@ func (s *scriptFinder) flush(done func(scriptResult)) {
 			return
 		}
 		c.host.After(scriptLease, func() {
-			if s.cache.flush(s.in.table.Name); !c.closed {
+			s.cache.flush(s.in.table.Name)
+			if !c.closed {
 				done(scriptResult{text: reply})
 			}
 		})

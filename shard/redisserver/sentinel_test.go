@@ -111,7 +111,8 @@ func TestSentinelNotesThatItIsInUse(t *testing.T) {
 	h := newFakeHost(t, 1)
 	asked := &h.conn.server.Sentinel.Asked
 	before := asked.Load()
-	if h.expect([][2]string{{"sentinel masters", `^\*0$`}}); before || !asked.Load() {
+	h.expect([][2]string{{"sentinel masters", `^\*0$`}})
+	if before || !asked.Load() {
 		t.Errorf("Asked went from %v to %v", before, asked.Load())
 	}
 }

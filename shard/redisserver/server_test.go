@@ -110,7 +110,8 @@ func TestInfoExtrapolatesToPartitionsThatItDoesNotAsk(t *testing.T) {
 		for range countRequests {
 			r.take(fmt.Appendf(nil, "*2\r\n$0\r\n\r\n:%d\r\n", step.each))
 		}
-		if r.end(); total != step.want {
+		r.end()
+		if total != step.want {
 			t.Errorf("%d keys in each partition: %d in all, want %d", step.each, total, step.want)
 		}
 		count = r.keyCount
@@ -160,7 +161,8 @@ func TestWriteWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
 	h.expect([][2]string{{"get a", "^-LOADING "}})
-	if h.run(encode("incr a")); h.closed != ErrUnknownOutcome || len(h.out) > 0 {
+	h.run(encode("incr a"))
+	if h.closed != ErrUnknownOutcome || len(h.out) > 0 {
 		t.Errorf("got %q, and the connection ended with %v", h.out, h.closed)
 	}
 

@@ -100,7 +100,8 @@ func (s *splitCommand) partAnswered(number uint64, text []byte) {
 	}
 	s.answered++
 	s.failed = s.failed || text[0] == '-'
-	if c := s.conn; !s.scheduled {
+	c := s.conn
+	if !s.scheduled {
 		s.scheduled = true
 		c.host.After(0, func() {
 			if c.wide == s && !c.closed {

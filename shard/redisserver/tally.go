@@ -39,7 +39,8 @@ func (t *tally) execute(c *Conn, cmd *command) verdict {
 	if v == postpone {
 		return v
 	}
-	if u.stats.Calls++; v != proceed {
+	u.stats.Calls++
+	if v != proceed {
 		u.stats.Failed++
 	} else if u.reply >= q.first && u.reply < q.first+uint64(q.size()) {
 		t.pending = append(t.pending, u)

@@ -89,7 +89,8 @@ func (t *task) send(r *geoindex.Request) {
 		call.table = c.db.index
 	}
 	call.then = func(result, failure []byte) {
-		if r.Result = bytes.Clone(result); failure != nil {
+		r.Result = bytes.Clone(result)
+		if failure != nil {
 			r.Err = replyError(failure)
 		}
 		if r.Index && call.table.View().Gone != proto.ErrOK {
@@ -140,7 +141,8 @@ func (t *task) Partitions() (int, error) {
 	if index.View().Map == nil { // any request waits until the table is known
 		key := []byte("\x00\x010")
 		probe := []geoindex.Request{{Index: true, Code: proto.CodeGet, Hash: proto.RawKeyHash(key), Args: proto.AppendBlobArg(nil, key)}}
-		if t.Do(probe); probe[0].Err != nil {
+		t.Do(probe)
+		if probe[0].Err != nil {
 			return 0, probe[0].Err
 		}
 	}

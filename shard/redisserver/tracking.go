@@ -152,7 +152,8 @@ func (t *cache) Invalidate(keys []string) {
 
 // redirect sends the invalidations to another connection, or with nil to the client again.
 func (t *cache) redirect(to *redirection) {
-	if t.target, t.own.forward = to, nil; to == nil {
+	t.target, t.own.forward = to, nil
+	if to == nil {
 		return
 	}
 	home := t.conn.host.(tracker)

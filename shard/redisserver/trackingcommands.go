@@ -136,7 +136,8 @@ func setTracking(c *Conn, state []byte, args [][]byte) (problem string) {
 		t.client = &tracking.Client{Hub: c.host.(tracker).Tracking(), Cache: t, ID: c.id}
 	}
 	t.trackingMode, t.client.NoLoop = o.trackingMode, o.noLoop
-	if t.redirect(o.target); o.broadcast && len(o.prefixes) == 0 {
+	t.redirect(o.target)
+	if o.broadcast && len(o.prefixes) == 0 {
 		o.prefixes = []string{""}
 	}
 	if o.broadcast {

@@ -92,7 +92,8 @@ func multi(c *Conn, _ *command) verdict {
 
 // place refuses a command that needs another hash key than the earlier ones.
 func (t *transaction) place(cmd *command, layout keystore.Layout) verdict {
-	if t.followLayout(layout); layout.Spread {
+	t.followLayout(layout)
+	if layout.Spread {
 		return t.placeSpread(cmd)
 	}
 	if t.hash == nil && cmd.at.Keys > 0 {
@@ -173,12 +174,14 @@ func exec(c *Conn, _ *command) verdict {
 		return "ERR EXEC without MULTI"
 	}
 	var tags *tagSet
-	switch t.followLayout(c.db.layout); {
+	t.followLayout(c.db.layout)
+	switch {
 	case c.db.layout.Spread:
 		if tags = t.tagsWith(watched); c.turnOf(tags, t.write, true) != startsNow {
 			return postpone
 		}
-		if t.hash = tags.first; t.write {
+		t.hash = tags.first
+		if t.write {
 			c.guardNext()
 		}
 	case t.hash != nil:

@@ -37,7 +37,8 @@ func unblockClient(c *Conn, cmd *command) verdict {
 		return v
 	}
 	filter := inspect.ClientFilter{IDs: []int64{u.ID}, Blocked: true}
-	if user := c.host.User(); c.host.(broker).Restricted() {
+	user := c.host.User()
+	if c.host.(broker).Restricted() {
 		filter.User = &user
 	}
 	in := c.newInquiry(c.db.oneServer())

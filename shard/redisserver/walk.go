@@ -23,10 +23,12 @@ func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte)
 // direct makes the next attempt of a call cover a share. Without words the command stays the same.
 func (c *Conn) direct(call *Call, m *route.Map, share route.Share, words ...[]byte) {
 	hash := share.Hash()
-	if call.part = m.Partition(hash); planted(TrustRoutes) {
+	call.part = m.Partition(hash)
+	if planted(TrustRoutes) {
 		hash = uint64(call.part)
 	}
-	if c.calls.rehash(call, hash); words != nil {
+	c.calls.rehash(call, hash)
+	if words != nil {
 		call.Args = c.encode(&call.scope, nil, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	}
 }
@@ -67,7 +69,8 @@ func (c *Conn) walk(number uint64, write bool, w walker) *Call {
 		if reply != nil {
 			return reply, true
 		}
-		if walk.Advance(bytes.Clone(next)); walk.Done() {
+		walk.Advance(bytes.Clone(next))
+		if walk.Done() {
 			return w.end(), true
 		}
 		return nil, false

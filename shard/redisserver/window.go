@@ -65,14 +65,16 @@ func (w *window) cautious(now int64) bool { return now < w.cautiousUntil }
 func (w *window) enter(f *flight, now int64) {
 	w.requests++
 	w.bytes += f.bytes
-	if f.sentAt, f.position = now, w.requests; f.write {
+	f.sentAt, f.position = now, w.requests
+	if f.write {
 		w.writes[f.bucket]++
 	}
 }
 
 func (w *window) leave(f *flight) {
 	w.requests--
-	if w.bytes -= f.bytes; f.write {
+	w.bytes -= f.bytes
+	if f.write {
 		w.writes[f.bucket]--
 	}
 }

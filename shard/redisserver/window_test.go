@@ -48,7 +48,8 @@ func (h *queueHost) Send(c *Call, g proto.GPID, _ string) {
 	case proto.ErrOK:
 		timeout := time.Duration(c.TimeoutMS()) * time.Millisecond
 		h.queue = append(h.queue, queuedRequest{event{call: *c}, h.now + int64(timeout*4/5)})
-		if h.longest = max(h.longest, len(h.queue)); len(h.queue) == 1 {
+		h.longest = max(h.longest, len(h.queue))
+		if len(h.queue) == 1 {
 			h.After(h.cost(h.executed), h.execute)
 		}
 	default:
@@ -121,14 +122,16 @@ func TestSlowPartsOfACommandAreNotFailed(t *testing.T) {
 func TestWindowFollowsTheCostOfCommands(t *testing.T) {
 	t.Parallel()
 	h := newQueueHost(t, 0)
-	if h.expectInOrder("incr k", 10_000); h.longest != h.conn.server.Most {
+	h.expectInOrder("incr k", 10_000)
+	if h.longest != h.conn.server.Most {
 		t.Errorf("at most %d fast commands were in flight", h.longest)
 	}
 	h.cost = func(int) time.Duration { return 100 * time.Millisecond }
 	h.expectInOrder("incr k", 200) // the window is wide open, so most of them are shed once
 	h.pass(2 * RequestTimeout)
 	h.longest = 0
-	if h.expectInOrder("incr k", 50); h.longest > 2*minWindow {
+	h.expectInOrder("incr k", 50)
+	if h.longest > 2*minWindow {
 		t.Errorf("%d slow commands were in flight", h.longest)
 	}
 }
@@ -151,7 +154,8 @@ func TestThrottledPipelineIsNotFailed(t *testing.T) {
 		}
 		return proto.ErrOK
 	}
-	if h.expectInOrder("incr k", commands); h.requests > commands+commands/10 {
+	h.expectInOrder("incr k", commands)
+	if h.requests > commands+commands/10 {
 		t.Errorf("%d requests for %d commands", h.requests, commands)
 	}
 }

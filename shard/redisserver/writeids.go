@@ -157,8 +157,10 @@ func (l *calls) searchFrom(call *Call, part int32) int {
 		return own - 1
 	}
 	from := max(l.next, l.indexOf(x.end))
-	if n := len(call.seen.Entries); x.routes != call.seen {
-		if from = l.next; len(x.latest) < n {
+	n := len(call.seen.Entries)
+	if x.routes != call.seen {
+		from = l.next
+		if len(x.latest) < n {
 			x.latest = make([]int32, n)
 		}
 	} else if from > own { // a retry

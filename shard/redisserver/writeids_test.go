@@ -297,7 +297,8 @@ func TestEarlyReplyCountsOnlyIfItsPredecessorIsNotRepeated(t *testing.T) {
 			first.code, first.reply, want, requests = proto.ErrTimeout, nil, ":1 :0 :3", 7
 		}
 		h.answer(&first.event, first.code, first.reply)
-		if h.expectReplies(want); len(h.sent) != requests || h.conn.calls.earlyBytes != 0 {
+		h.expectReplies(want)
+		if len(h.sent) != requests || h.conn.calls.earlyBytes != 0 {
 			t.Errorf("lost: %v; %d requests, %d bytes are kept", lost, len(h.sent), h.conn.calls.earlyBytes)
 		}
 		h.expectReleased()
@@ -327,7 +328,8 @@ func TestReplyToAnEarlierAttemptIsIgnored(t *testing.T) {
 	h.failOver()
 	h.pass(3 * watchInterval)
 	h.answer(&first.event, proto.ErrACLDeny, nil)
-	if h.expectReplies(":1"); len(h.sent) != 2 {
+	h.expectReplies(":1")
+	if len(h.sent) != 2 {
 		t.Errorf("%d requests", len(h.sent))
 	}
 }
@@ -360,7 +362,8 @@ func TestWriteInDoubtIsNotRepeatedInAnotherTable(t *testing.T) {
 		h.submit(command)
 		h.reroute(func() { h.app++ })
 		h.disconnect()
-		if h.pass(time.Second); !h.endedUnknown() || len(h.sent) != 1 {
+		h.pass(time.Second)
+		if !h.endedUnknown() || len(h.sent) != 1 {
 			t.Errorf("%s: got %q after %d requests", command, h.out, len(h.sent))
 		}
 		h.expectReleased()
@@ -380,7 +383,8 @@ func TestWritesWithRejectedIDsAreSentWithoutThem(t *testing.T) {
 		t.Error("a write has an ID right after a rejection")
 	}
 	h.pass(time.Second) // the pause of IDs
-	if h.submit("incr k"); len(h.arrived) != 1 {
+	h.submit("incr k")
+	if len(h.arrived) != 1 {
 		t.Error("a write with an ID was sent before its predecessor without one had ended")
 	}
 	h.expectReplies(":4 :5")

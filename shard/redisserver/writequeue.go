@@ -61,7 +61,8 @@ func (c *Conn) enqueue(cmd *command) {
 }
 
 func (c *Conn) countQueued(bytes int) {
-	if c.queue.bytes += bytes; bytes > 0 {
+	c.queue.bytes += bytes
+	if bytes > 0 {
 		c.calls.memory.Force(bytes)
 	} else {
 		c.calls.memory.Release(-bytes)
@@ -98,7 +99,8 @@ func (c *Conn) sendQueue() {
 		c.replies.at(call.answer).awaitsOwnInvalidations()
 	}
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
-		if q.sent = false; n == 1 || failsEveryWrite(text) || text[0] != '-' {
+		q.sent = false
+		if n == 1 || failsEveryWrite(text) || text[0] != '-' {
 			return c.answerBatch(batch, text), true
 		}
 		for i := 0; planted(ResendToSelectedTable) && i < n; i++ {
@@ -122,7 +124,8 @@ func (c *Conn) answerBatch(batch []queuedWrite, text []byte) (first []byte) {
 			n := resp.Size(replies)
 			reply, replies = replies[:n], replies[n:]
 		}
-		if c.calls.crossings.count(w.hashes, true, -1); i == 0 {
+		c.calls.crossings.count(w.hashes, true, -1)
+		if i == 0 {
 			first = reply
 		} else {
 			c.answered(w.answer, 0, reply)

@@ -28,7 +28,8 @@ func findWithBackups(t *testing.T, seeds recordedSeeds) {
 		}
 	}
 	for _, b := range core.BackupBugs {
-		if run := checkedBy("cut"); chosen(string(b)) {
+		run := checkedBy("cut")
+		if chosen(string(b)) {
 			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(core.Plant, b, run), run) })
 		}
 	}

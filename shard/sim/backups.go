@@ -279,7 +279,8 @@ func (r *replica) driveGate() {
 	}
 	r.gateTicks = true
 	r.n.after(int64(cut.TickEvery), func() {
-		if r.gateTicks = false; r.alive() {
+		r.gateTicks = false
+		if r.alive() {
 			r.gate.Tick(r.gateView())
 			r.driveGate()
 		}

@@ -14,7 +14,8 @@ func TestBackupsAreCuts(t *testing.T) {
 		report(t, r)
 		backups += r.Backups
 	}
-	if t.Logf("%d backups were checked", backups); backups < 2*int(seeds) {
+	t.Logf("%d backups were checked", backups)
+	if backups < 2*int(seeds) {
 		t.Errorf("%d runs completed only %d backups", seeds, backups)
 	}
 }

@@ -67,7 +67,8 @@ func (a *availability) measureGap(part int) {
 		return
 	}
 	gap := a.s.q.now - p.lastWrite
-	if a.figures.Gap = max(a.figures.Gap, gap); gap > a.sc.maxGap {
+	a.figures.Gap = max(a.figures.Gap, gap)
+	if gap > a.sc.maxGap {
 		a.s.fail("available", part, "%s: no write succeeds for %d ms", a.sc.name, gap/millisecond)
 	}
 }
@@ -75,7 +76,8 @@ func (a *availability) measureGap(part int) {
 func (a *availability) countChanges() {
 	for part, p := range a.parts {
 		changes := len(a.s.registers.parts[part].past) - p.configs
-		if a.figures.Changes = max(a.figures.Changes, changes); changes > a.sc.maxChanges {
+		a.figures.Changes = max(a.figures.Changes, changes)
+		if changes > a.sc.maxChanges {
 			a.s.fail("churn", part, "%s: %d changes of the configuration, want at most %d", a.sc.name, changes, a.sc.maxChanges)
 		}
 	}
@@ -99,7 +101,8 @@ func (a *availability) wrote(part int, began int64, acknowledged bool) {
 		a.figures.SlowFor = max(a.figures.SlowFor, began-a.began)
 	}
 	if began >= a.began+a.sc.fastAfter {
-		if p.writes++; slow {
+		p.writes++
+		if slow {
 			p.slow++
 		}
 	}

@@ -135,7 +135,8 @@ func (c *onceChecker) ended(w *write, step route.Step, reply []byte) {
 		c.counts.Unknown++
 	default:
 		c.counts.NotExecuted++
-		if w.denied = true; w.executed != 0 {
+		w.denied = true
+		if w.executed != 0 {
 			c.fail(w, "is reported as not executed after its execution")
 		}
 	}

@@ -146,7 +146,8 @@ func (c *probationChecker) awaitReadmission() {
 	}
 	s, ended, term := c.s, c.s.q.now, int64(probation.FirstTerm)<<c.relapse
 	for len(s.listed(problem.ServerOnProbation)) > 0 && s.failure == nil {
-		if s.runFor(metaTick); s.q.now-ended > term+reportsLinger {
+		s.runFor(metaTick)
+		if s.q.now-ended > term+reportsLinger {
 			s.fail("probation", -1, "%s: the probation has not ended %d s after the fault", c.sc.name, (s.q.now-ended)/second)
 		}
 	}

@@ -90,7 +90,8 @@ func (c *conn) vote() *proto.ClockReport {
 // takeTime takes the answer to a beacon.
 func (c *conn) takeTime(ack *proto.NodeBeaconAck) {
 	now := c.n.reading()
-	if c.metaClock.Heard(now, ack.Clock); fromLeader(ack) {
+	c.metaClock.Heard(now, ack.Clock)
+	if fromLeader(ack) {
 		c.n.keeper.Follow(now, ack.Clock)
 	}
 }
@@ -127,7 +128,8 @@ func (t *timekeeping) report(echo int64) *proto.ClockReport {
 
 // beacon takes the vote of a registered node.
 func (t *timekeeping) beacon(from *node, b *proto.NodeBeacon) {
-	if t.echo = b.Clock.Mono; t.m.core.State().Node(b.Node) != nil {
+	t.echo = b.Clock.Mono
+	if t.m.core.State().Node(b.Node) != nil {
 		t.vote(from.id, b.Clock)
 	}
 }

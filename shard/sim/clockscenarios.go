@@ -49,7 +49,8 @@ func (o *Options) clockScenario() *clockScenario {
 func (s *Sim) playClocks(sc *clockScenario) {
 	s.runFor(deletionDelay)
 	s.storming = true
-	if sc.play(s); s.failure == nil {
+	sc.play(s)
+	if s.failure == nil {
 		s.heal()
 		s.awaitRecovery("the scenario " + sc.name)
 		s.awaitTime()
@@ -60,7 +61,8 @@ func (s *Sim) playClocks(sc *clockScenario) {
 // applies once they are connected.
 func (s *Sim) awaitTime() {
 	for since := s.q.now; s.clockCheck.syncedAt <= since && s.failure == nil; {
-		if s.runFor(clockCheckPeriod); s.q.now-since > 60*second {
+		s.runFor(clockCheckPeriod)
+		if s.q.now-since > 60*second {
 			s.fail("clock-sync", -1, "not all servers have the right time 60 s after the last fault")
 			return
 		}
@@ -119,7 +121,8 @@ func (s *Sim) misleadLeader() {
 	s.separateFromMetas(8*second, right...)
 	s.restartMetas()
 	s.runFor(8 * second)
-	if s.awaitTime(); s.failure == nil && s.leaderMeta().timekeeping.time().Since != before.Since {
+	s.awaitTime()
+	if s.failure == nil && s.leaderMeta().timekeeping.time().Since != before.Since {
 		s.fail("timeline", -1, "a new timeline has begun, although most clocks were right")
 	}
 }
@@ -160,7 +163,8 @@ func (s *Sim) scatterClocks() {
 	}
 	s.runFor(3 * second)
 	s.restartMetas()
-	if s.runFor(2 * syncBound); s.failure == nil && s.leaderMeta().timekeeping.time().Confirmed != supported {
+	s.runFor(2 * syncBound)
+	if s.failure == nil && s.leaderMeta().timekeeping.time().Confirmed != supported {
 		s.fail("clock-sync", -1, "the carried time is confirmed: %v; a clock supports it: %v", !supported, supported)
 	}
 	s.setClocks(hosts, 0)

@@ -88,7 +88,8 @@ func (s *Sim) stepClocks() {
 	}
 	offset := []int64{0, s.badClocks.common, s.clockStep(second), s.clockStep(second)}[s.rng.IntN(4)]
 	for _, host := range hosts {
-		if s.SetClock(host, offset); s.rng.IntN(4) == 0 {
+		s.SetClock(host, offset)
+		if s.rng.IntN(4) == 0 {
 			s.restartHost(host)
 		}
 	}

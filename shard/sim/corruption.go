@@ -35,7 +35,8 @@ func (m *media) intact() bool {
 func (m *media) copyable() bool { return consensus.Planted(consensus.CopyUnverified) || m.intact() }
 
 func (r *replica) corrupt(since int64) {
-	if s := r.n.s; r.media.corruptAt == 0 {
+	s := r.n.s
+	if r.media.corruptAt == 0 {
 		s.notePart(r.part, r.n, "has a corrupt block")
 		r.n.wasCorrupt[r.part] = true
 		r.media.corruptAt, r.media.scrubAt = since, s.q.now+s.rng.Int64N(scrubPeriod)
@@ -88,7 +89,8 @@ func (l *metaLink) obey(o *proto.IntegrityOrder) {
 				return
 			}
 			result := proto.IntegrityResult{GPID: o.GPID, Round: o.Round}
-			if r.media.intact(); o.Task == proto.IntegrityDigest {
+			r.media.intact()
+			if o.Task == proto.IntegrityDigest {
 				result.Digest = digestOf(r.media.store, o.Filter)
 			}
 			l.reportIntegrity(result)
@@ -97,7 +99,8 @@ func (l *metaLink) obey(o *proto.IntegrityOrder) {
 		delete(n.s.unchecked, r.part)
 	case proto.IntegrityQuarantine:
 		n.s.checkRepair(r)
-		if n.s.notePart(r.part, n, "is quarantined as damaged"); r.life.Quarantine(o.Reason) {
+		n.s.notePart(r.part, n, "is quarantined as damaged")
+		if r.life.Quarantine(o.Reason) {
 			r.Failed()
 		}
 	}

@@ -48,7 +48,8 @@ func (l *metaLink) startSearch(delay int64) {
 }
 
 func (l *metaLink) endSearch() {
-	if l.overdueAt = 0; l.search != nil {
+	l.overdueAt = 0
+	if l.search != nil {
 		for _, c := range l.search.conns {
 			c.broken()
 		}

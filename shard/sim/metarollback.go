@@ -87,7 +87,8 @@ func (r *replica) quarantine(reason string) {
 	if !s.lostWrites[r.media] {
 		s.fail("quarantine", r.part, "node %d is quarantined: %s", r.n.id, reason)
 	}
-	if s.notePart(r.part, r.n, "is quarantined"); r.alive() && r.life.Quarantine(reason) {
+	s.notePart(r.part, r.n, "is quarantined")
+	if r.alive() && r.life.Quarantine(reason) {
 		r.Failed()
 	}
 }
@@ -109,7 +110,8 @@ func (s *Sim) outgrowSnapshot() (snapshot int, stale *node) {
 		s.restartMetas()
 		s.runFor(second)
 	}
-	if stale = s.anyNode(); s.rng.IntN(2) == 0 {
+	stale = s.anyNode()
+	if s.rng.IntN(2) == 0 {
 		stale.crash(true)
 	} else {
 		s.noteNode(stale, "is cut off")

@@ -111,7 +111,8 @@ func (p *pipeline) issue() {
 		kind: []opKind{opSet, opDel, opIncr, opIncr, opCAS, opCAS, opCAS}[s.rng.IntN(7)],
 		key:  s.hotKey(part, s.rng.IntN(len(s.hot[part]))), client: p.id, called: s.q.now,
 	}
-	if s.values += valueStep; w.kind == opIncr {
+	s.values += valueStep
+	if w.kind == opIncr {
 		w.arg = 1 + s.rng.Int64N(9)
 	} else {
 		w.arg = s.values
@@ -201,7 +202,8 @@ func (p *pipeline) begin(a *attempt, to route.Destination) (ok bool) {
 	}
 	var prev *route.Link
 	if a.after != nil {
-		if prev = &a.after.link; !w.attempts.Identified() {
+		prev = &a.after.link
+		if !w.attempts.Identified() {
 			return false
 		}
 	}
@@ -228,7 +230,8 @@ func (p *pipeline) send(a *attempt, n *node, part int, end func(route.Outcome, p
 		s.q.after(s.duration(0, 100*millisecond), func() { lost(route.Lost, proto.ErrOK, nil) })
 		end = func(route.Outcome, proto.ErrCode, []byte) {}
 		if s.rng.IntN(2) == 0 {
-			if p.relayLater(*a); !a.id.Repeat || s.rng.IntN(2) == 0 {
+			p.relayLater(*a)
+			if !a.id.Repeat || s.rng.IntN(2) == 0 {
 				return
 			}
 		}

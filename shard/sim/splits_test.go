@@ -14,7 +14,8 @@ func TestSplitsUnderFaults(t *testing.T) {
 		report(t, r)
 		born += r.Born
 	}
-	if t.Logf("%d partitions were split off", born); born < testenv.Rounds(20) {
+	t.Logf("%d partitions were split off", born)
+	if born < testenv.Rounds(20) {
 		t.Errorf("only %d partitions were split off", born)
 	}
 }

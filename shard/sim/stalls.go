@@ -152,7 +152,8 @@ func (s *Sim) delayOneSync() incident {
 func (n *node) reportStall() {
 	w := &n.watchdog
 	report := &proto.DiskStall{Node: n.name, Incarnation: int64(n.life), Withdrawn: w.verdict.Withdrawn}
-	if w.reported = 0; w.verdict.Alarm {
+	w.reported = 0
+	if w.verdict.Alarm {
 		report.Disks, w.reported = []proto.StalledDisk{{Tag: "log"}}, n.clock()
 	}
 	for _, m := range n.s.metas.metas {
@@ -198,7 +199,8 @@ func (s *Sim) hangOneDisk() {
 	}
 	n.thaw()
 	s.awaitRecovery("a stalled disk")
-	if s.runFor(10 * second); n.watchdog.verdict.Withdrawn {
+	s.runFor(10 * second)
+	if n.watchdog.verdict.Withdrawn {
 		s.fail("live", -1, "node %d keeps no leases although its disk responds", n.id)
 	}
 }
@@ -242,7 +244,8 @@ func (s *Sim) awaitCalm() {
 		return !n.up || !n.link.up || end > s.q.now-metaSilent || n.watchdog.verdict.Probe || n.reconfiguring()
 	}
 	for waited := 0; slices.ContainsFunc(s.nodes, busy) && s.failure == nil; waited++ {
-		if s.runFor(second); waited == 120 {
+		s.runFor(second)
+		if waited == 120 {
 			s.fail("live", -1, "a node is not well 120 s after all faults ended")
 		}
 	}

@@ -228,7 +228,8 @@ func (r *replica) move() {
 		if !r.media.copyable() {
 			return
 		}
-		if r.copied = copyStore(r.media.store); !r.life.Want(driver.Move) {
+		r.copied = copyStore(r.media.store)
+		if !r.life.Want(driver.Move) {
 			r.copied = nil
 		}
 	})

@@ -106,7 +106,8 @@ type segment struct {
 // write calls transmit when the segment and all before it have got past the path's condition.
 func (w *network) write(l *link, st *stream, large bool, transmit func()) {
 	dropped := w.drops(l, large)
-	if st.segments++; dropped {
+	st.segments++
+	if dropped {
 		st.lost++
 	}
 	switch {
@@ -127,7 +128,8 @@ func (w *network) retransmit(l *link, st *stream, timeout int64) {
 		if st.resets != resets || st.forgotten {
 			return
 		}
-		if st.segments++; w.drops(l, st.held[0].large) {
+		st.segments++
+		if w.drops(l, st.held[0].large) {
 			st.lost++
 			st.timeouts++
 		} else {
@@ -195,7 +197,8 @@ func (n *node) dial(to int, pause int64, relapsed bool) {
 		return
 	}
 	n.after(l.delay+w.link(to, n.id).delay, func() {
-		if l.dialing = false; relapsed {
+		l.dialing = false
+		if relapsed {
 			l.holdsUntil = n.s.q.now + int64(linkhealth.SmallMessagesFirst)
 		}
 		w.reconnect(n.id, to)

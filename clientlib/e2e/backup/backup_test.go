@@ -68,7 +68,8 @@ func backupSizes(t *testing.T, w *fixture.World, where string) map[string]int64 
 	}
 	sizes := map[string]int64{}
 	for _, b := range list.Backups {
-		if sizes[b.ID] = b.Bytes; b.Status != "complete" || b.Bytes == 0 {
+		sizes[b.ID] = b.Bytes
+		if b.Status != "complete" || b.Bytes == 0 {
 			t.Errorf("%+v", b)
 		}
 	}

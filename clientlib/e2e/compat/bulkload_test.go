@@ -114,7 +114,8 @@ func (r *loadReplay) play(lines []loadLine) {
 			since = nil
 		}
 	}
-	if r.follow(since); loaded {
+	r.follow(since)
+	if loaded {
 		r.hasRecords(r.table, nil)
 	} else if r.table != "bl_ctl" { // its last load is canceled while it writes
 		r.hasNoRecords()

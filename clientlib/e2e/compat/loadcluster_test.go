@@ -156,7 +156,8 @@ func (c *loadCluster) write(name string, content []byte) backup.File {
 func (c *loadCluster) prepare(note string) {
 	ctx, table := c.t.Context(), c.open(c.table)
 	c.Must(c.store.Remove(ctx, c.folder))
-	if bulkloadtest.Unpack(c.t, c.root); c.folder != bulkloadtest.Folder {
+	bulkloadtest.Unpack(c.t, c.root)
+	if c.folder != bulkloadtest.Folder {
 		c.Must(os.Rename(filepath.Join(c.root, bulkloadtest.Folder), filepath.Join(c.root, c.folder)))
 	}
 	info := func(id, partitions int32) {

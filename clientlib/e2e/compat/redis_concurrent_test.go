@@ -115,11 +115,13 @@ func concurrentHistory(t *testing.T, ports []string, table, tag string) (history
 				tx.reply = tx.send(conn)
 				tx.to = int64(time.Since(start))
 				mu.Lock()
-				if history = append(history, tx); tx.reply[0] == '-' {
+				history = append(history, tx)
+				if tx.reply[0] == '-' {
 					failure = tx.reply
 				}
 				failed := failure != ""
-				if mu.Unlock(); failed {
+				mu.Unlock()
+				if failed {
 					return
 				}
 			}

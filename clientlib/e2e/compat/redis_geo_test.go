@@ -90,7 +90,8 @@ func redisGeoRecordings(t *testing.T, c *testcluster.Cluster) {
 			t.Errorf("%s: %.200q, want %.200q", name, got, want)
 		}
 	}
-	if t.Logf("%d replies as recorded, %d mended", same, len(geoMended)); same < 160 {
+	t.Logf("%d replies as recorded, %d mended", same, len(geoMended))
+	if same < 160 {
 		t.Error("the recording is longer")
 	}
 }

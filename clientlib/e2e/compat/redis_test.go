@@ -161,7 +161,8 @@ func redisRecordings(t *testing.T, c *testcluster.Cluster) {
 		r.play(&steps[i])
 	}
 	r.close()
-	if t.Logf("%d replies as recorded, %d mended", r.same, r.mended); r.same < 140 {
+	t.Logf("%d replies as recorded, %d mended", r.same, r.mended)
+	if r.same < 140 {
 		t.Error("the recording is longer")
 	}
 }

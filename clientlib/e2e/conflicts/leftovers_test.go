@@ -112,7 +112,8 @@ func follow(p *pair, feed *clientlib.Changes, mirror map[string]string) {
 		if err != nil {
 			p.Fatalf("%v; after %d writes the mirror has %v", err, want.least, mirror)
 		}
-		if mirror[string(change.HashKey)] = string(change.Value); change.Deleted {
+		mirror[string(change.HashKey)] = string(change.Value)
+		if change.Deleted {
 			delete(mirror, string(change.HashKey))
 		}
 		if want.matches(mirror) {

@@ -123,7 +123,8 @@ func (p *pair) holdBackup() func(bool) {
 		testenv.Must(p.T, err)
 	})
 	return func(ended bool) {
-		if resume(ended); !ended {
+		resume(ended)
+		if !ended {
 			p.checkBackup(backup.ID, name, p.writer.since(before))
 		}
 	}
@@ -135,7 +136,8 @@ func (p *pair) holdArchive() func(bool) {
 	p.backUp()
 	early := p.moment()
 	return func(ended bool) {
-		if p.checkMoment(early); !ended {
+		p.checkMoment(early)
+		if !ended {
 			p.checkMoment(p.moment())
 		}
 	}

@@ -199,7 +199,8 @@ func (p *pair) overlap(first, second conflict.Operation) {
 		if second != conflict.Archive {
 			checkSecond()
 		}
-		if finishFirst(verdict == conflict.Ends); second == conflict.Archive {
+		finishFirst(verdict == conflict.Ends)
+		if second == conflict.Archive {
 			checkSecond()
 		}
 	}

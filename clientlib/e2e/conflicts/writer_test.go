@@ -48,7 +48,8 @@ func (s span) matches(records map[string]string) bool {
 			return true
 		}
 		key, value := write(n)
-		if state[key] = value; value == "" {
+		state[key] = value
+		if value == "" {
 			delete(state, key)
 		}
 	}
@@ -86,7 +87,8 @@ func (w *writer) start(t *testing.T, port string) {
 			if ok && selected {
 				w.done.Add(1)
 			}
-			if selected = ok; !ok || w.done.Load() > coldKeys {
+			selected = ok
+			if !ok || w.done.Load() > coldKeys {
 				time.Sleep(writePause)
 			}
 		}

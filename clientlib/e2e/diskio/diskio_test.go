@@ -76,7 +76,8 @@ func TestReadsCompleteWhileFileOperationsAreHeld(t *testing.T) {
 		w.begin(w.probe)
 		stage.run(w)
 		w.await(stage.want...)
-		if w.end(); w.blocked {
+		w.end()
+		if w.blocked {
 			return
 		}
 	}

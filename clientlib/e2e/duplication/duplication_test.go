@@ -80,7 +80,8 @@ func (w *writer) write(ctx context.Context, n int) {
 		} else {
 			err = w.table.Set(ctx, []byte(k), []byte("s"), []byte(v))
 		}
-		if w.own[k] = v; err != nil {
+		w.own[k] = v
+		if err != nil {
 			delete(w.own, k)
 		}
 	}
@@ -343,7 +344,8 @@ func TestChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 			k := string(c.HashKey)
-			if seen[k] = append(seen[k], string(c.Value)); k == last {
+			seen[k] = append(seen[k], string(c.Value))
+			if k == last {
 				return
 			}
 		}

@@ -232,7 +232,8 @@ func (w *world) fetcher() func(address, path, token string) (status int, body []
 	return func(address, path, token string) (int, []byte, error) {
 		req, err := http.NewRequestWithContext(testcluster.Context(w.t), http.MethodGet, "https://"+address+path, nil)
 		w.Must(err)
-		if req.SetBasicAuth(access.User, password); token != "" {
+		req.SetBasicAuth(access.User, password)
+		if token != "" {
 			req.Header.Set("Authorization", "Bearer "+token)
 		}
 		resp, err := transport.RoundTrip(req)

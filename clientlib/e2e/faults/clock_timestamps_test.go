@@ -180,7 +180,8 @@ func TestFutureTimestampsAreReportedAndHaveARemedy(t *testing.T) {
 		a.awaitHealth("in the future until "+time.Now().Add(oneYear).UTC().Format("2006-01"), true)
 		named := regexp.MustCompile(`times up to (\S+) can`).FindStringSubmatch(a.expectRefusal("t", at))
 		last, err := time.Parse(time.RFC3339Nano, named[1])
-		if a.Must(err); last.Before(before) {
+		a.Must(err)
+		if last.Before(before) {
 			t.Errorf("the refusal names %v, but the clocks were right until %v", last, before)
 		}
 		a.expectRestore("t", last, map[string]int{"before": 1, "during": 0})

@@ -23,7 +23,8 @@ func startOnePartition(t *testing.T) (l *netlab.Lab, primary, secondary *netlab.
 func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 	testcluster.DefaultLimits(t)
 	long(t)
-	if netlab.NeedRelay(t); !netlab.Isolate(t) {
+	netlab.NeedRelay(t)
+	if !netlab.Isolate(t) {
 		return
 	}
 	l, primary, slow := startOnePartition(t)
@@ -44,7 +45,8 @@ func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 func TestLargeReplyOverASlowLinkDoesNotTimeOut(t *testing.T) {
 	testcluster.DefaultLimits(t)
 	long(t)
-	if netlab.NeedRelay(t); !netlab.Isolate(t) {
+	netlab.NeedRelay(t)
+	if !netlab.Isolate(t) {
 		return
 	}
 	l, primary, slow := startOnePartition(t)

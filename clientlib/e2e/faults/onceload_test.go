@@ -201,7 +201,8 @@ func (l *onceLoad) finish() {
 // awaitCallers waits for the end of callers, and returns the number of those that have failed.
 func awaitCallers(callers ...*caller) (failed int) {
 	for _, c := range callers {
-		if <-c.ended; c.err != nil {
+		<-c.ended
+		if c.err != nil {
 			failed++
 		}
 	}

@@ -130,7 +130,8 @@ func TestStartingMetaRefusesNoPassword(t *testing.T) {
 		return w.client.Connect(ctx, address)
 	}}).RoundTrip(req)
 	w.Must(err)
-	if w.Must(resp.Body.Close()); resp.StatusCode != http.StatusServiceUnavailable {
+	w.Must(resp.Body.Close())
+	if resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("the same by HTTP: %s", resp.Status)
 	}
 	w.Must(w.Start(metas[1:]...))

@@ -183,7 +183,8 @@ func TestTransactionsThroughOperations(t *testing.T) {
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			l := startTxnLab(t, s.setup)
-			if s.run(l); l.lists.final == nil { // restores have verified the table already
+			s.run(l)
+			if l.lists.final == nil { // restores have verified the table already
 				l.verify()
 			}
 			l.shell.AwaitSuccess(t, "pegasus-shell check_replicas --wait "+table)
@@ -420,7 +421,8 @@ func (l *txnLab) switchOver() {
 	ends := map[int32]proto.Decree{}
 	for len(ends) < splitPartitions {
 		change, err := feed.Next(ctx)
-		if l.Must(err); strings.HasPrefix(string(change.HashKey), "end") {
+		l.Must(err)
+		if strings.HasPrefix(string(change.HashKey), "end") {
 			ends[int32(change.Partition)] = proto.Decree(change.Decree)
 		}
 	}

@@ -107,7 +107,8 @@ func (l *lists) update(ctx context.Context, tb *clientlib.Table, r *rand.Rand) e
 				if err != nil {
 					return err
 				}
-				if o.Seen = append(o.Seen, stateOf(key, value)); slices.Contains(o.appends, key) {
+				o.Seen = append(o.Seen, stateOf(key, value))
+				if slices.Contains(o.appends, key) {
 					tx.Set(listKey(key), nil, o.appendedTo(value))
 				}
 			}
@@ -193,7 +194,8 @@ func (l *lists) parse(t *testing.T, values [][]byte) ([][]serial.Version[listSta
 	}
 	applied := map[int]bool{}
 	for id, keys := range appends {
-		if applied[id] = true; !slices.Equal(keys, slices.Sorted(slices.Values(l.ops[id].appends))) {
+		applied[id] = true
+		if !slices.Equal(keys, slices.Sorted(slices.Values(l.ops[id].appends))) {
 			t.Fatalf("%v is in the lists %v", l.ops[id], keys)
 		}
 	}
@@ -211,7 +213,8 @@ func (l *lists) check(t *testing.T, final [][]byte) {
 		if applied[id] != acknowledged && !errors.Is(o.err, clientlib.ErrUnknownOutcome) {
 			t.Fatalf("%v has taken effect: %v", o, applied[id])
 		}
-		if history = append(history, o.Op); o.err != nil && !applied[id] {
+		history = append(history, o.Op)
+		if o.err != nil && !applied[id] {
 			history[id].Seen = nil // no commit has validated the reads
 		}
 	}

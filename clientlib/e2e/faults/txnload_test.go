@@ -213,7 +213,8 @@ func (l *txnLoad) readWhole(tb *clientlib.Table) (values [][]byte) {
 	testenv.Must(l.t, err)
 	for i, key := range keys {
 		value := result.Results[2*i].Value
-		if values = append(values, value); scanned[string(key)] != string(value) {
+		values = append(values, value)
+		if scanned[string(key)] != string(value) {
 			l.t.Errorf("%s: %s is %q, but %q in a scan", tb.Name(), key, value, scanned[string(key)])
 		}
 	}

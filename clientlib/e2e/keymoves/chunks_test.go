@@ -108,7 +108,8 @@ func TestTableSettingKeepsStringsInOneRecord(t *testing.T) {
 		tb.store(t, []command{cmd("DEL", "k"), cmd("SETRANGE", "k", 99_999, "v")})
 		return strings.Join(scanned(t, native, true), " ") == "k::100000"
 	})
-	if tb.do(cmd("APPEND", "k", "v")); len(scanned(t, native, true)) != 2 {
+	tb.do(cmd("APPEND", "k", "v"))
+	if len(scanned(t, native, true)) != 2 {
 		t.Errorf("above the setting: %q", scanned(t, native, true))
 	}
 }

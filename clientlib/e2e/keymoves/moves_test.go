@@ -253,7 +253,8 @@ func dumpAndRestore(w *world, from, to *table) {
 	between := dial(w, "unix", redistest.Start(w))
 	carry := func(name string, from, to *conn) {
 		dump, err := from.transaction(cmd("PEXPIRETIME", name), cmd("DUMP", name))
-		if w.must(err); dump.At(1).IsNull() {
+		w.must(err)
+		if dump.At(1).IsNull() {
 			return
 		}
 		w.must(failure(dump.At(1)))

@@ -61,7 +61,8 @@ func (w *world) expireAfterAMove() {
 			commands = append(commands[:2], cmd("COPY", k.name, name), cmd("DEL", k.name))
 		}
 		reply, err := w.table.transaction(commands...)
-		if w.must(err); reply.At(0).Int() == 1 { // a random write may have deleted the key
+		w.must(err)
+		if reply.At(0).Int() == 1 { // a random write may have deleted the key
 			deadlines[name] = reply.At(1).Int()
 		}
 	}
@@ -73,7 +74,8 @@ func (w *world) expireAfterAMove() {
 		if early := deadline - time.Now().UnixMilli(); !expected || early > 0 {
 			w.Fatalf("the expiry of %q is notified; expected: %v, %d ms early", name, expected, early)
 		}
-		if delete(deadlines, name); !w.read(w.table.conn, &key{name: name}).absent() {
+		delete(deadlines, name)
+		if !w.read(w.table.conn, &key{name: name}).absent() {
 			w.Fatalf("%s exists after its notification", name)
 		}
 	}

@@ -260,7 +260,8 @@ func (w *world) verify(tb *table) {
 	w.must(errors.Join(differences...))
 	listed := renderEach(tb.do(cmd("KEYS", "*")).Items)
 	slices.Sort(listed)
-	if slices.Sort(live); !slices.Equal(listed, live) {
+	slices.Sort(live)
+	if !slices.Equal(listed, live) {
 		w.Fatalf("KEYS lists %q, want %q", listed, live)
 	}
 	tb.checkKeys(w.T)
@@ -272,7 +273,8 @@ func (w *world) settle() {
 	w.Helper()
 	w.verify(w.table)
 	for _, k := range lasting(w.keys) {
-		if k.history = nil; k.loose || w.difference(w.table, k) != nil {
+		k.history = nil
+		if k.loose || w.difference(w.table, k) != nil {
 			w.reset(w.table, k)
 		}
 		w.must(w.change(w.table.conn, w.redis, k))

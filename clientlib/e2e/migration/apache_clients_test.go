@@ -69,7 +69,8 @@ func (m *mover) start(t *testing.T, metas string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.in = in; m.run.Start() != nil {
+	m.in = in
+	if m.run.Start() != nil {
 		t.Fatal("the application does not start")
 	}
 }
@@ -79,7 +80,8 @@ func (m *mover) stop(t *testing.T, where string) {
 	t.Helper()
 	_ = m.in.Close()
 	err := m.run.Wait()
-	if t.Logf("%s %s: %s", filepath.Base(m.memory), where, m.said); err != nil {
+	t.Logf("%s %s: %s", filepath.Base(m.memory), where, m.said)
+	if err != nil {
 		t.Fatalf("%s %s: %v", filepath.Base(m.memory), where, err)
 	}
 }

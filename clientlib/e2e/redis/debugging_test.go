@@ -131,7 +131,8 @@ func (c *debuggedCluster) workers(operator *redistest.Conn) {
 		workers[2].Send([]byte("blpop other 0\r\n"))
 		c.await(ann, "info clients", "blocked_clients:2\r\n")
 		c.await(bob, unblock, "^:0")
-		if c.await(ann, unblock, "^:1"); workers[2].Reply() != reason[1] {
+		c.await(ann, unblock, "^:1")
+		if workers[2].Reply() != reason[1] {
 			c.t.Errorf("%s: the client has not got %q", unblock, reason[1])
 		}
 	}

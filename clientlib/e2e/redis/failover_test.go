@@ -90,7 +90,8 @@ func (u *failoverUser) send() {
 	}
 	const steps = 20
 	for i := range steps {
-		if u.steps++; u.pops {
+		u.steps++
+		if u.pops {
 			add(fmt.Sprintf("rpush # %03d", u.steps), fmt.Sprint(":", i+1))
 			continue
 		}

@@ -104,7 +104,8 @@ func TestLargeRedisTransactionSurvivesTheLossOfItsPrimary(t *testing.T) {
 	}
 	for i := range keys + 1 {
 		change, err := feed.Next(ctx)
-		if w.Must(err); i < keys && (string(change.Value) != value || !strings.HasSuffix(string(change.SortKey), fmt.Sprint("}", i))) {
+		w.Must(err)
+		if i < keys && (string(change.Value) != value || !strings.HasSuffix(string(change.SortKey), fmt.Sprint("}", i))) {
 			t.Fatalf("change %d is of %q, with %d bytes", i, change.SortKey, len(change.Value))
 		}
 	}

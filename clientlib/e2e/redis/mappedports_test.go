@@ -25,7 +25,8 @@ func awaitAddresses(t *testing.T, conn *redistest.Conn, command string, want ...
 		for _, match := range addressPattern.FindAllStringSubmatch(conn.Do(command), -1) {
 			got = append(got, "127.0.0.1:"+match[1])
 		}
-		if slices.Sort(got); !slices.Equal(slices.Compact(got), want) {
+		slices.Sort(got)
+		if !slices.Equal(slices.Compact(got), want) {
 			return fmt.Errorf("got %v, want %v", got, want)
 		}
 		return nil

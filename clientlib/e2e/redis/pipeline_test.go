@@ -85,7 +85,8 @@ func TestRedisWritesSurviveADisconnect(t *testing.T) {
 		const count = 50_000
 		writer = redistest.Dial(t, port)
 		writer.Send([]byte("eval 'return 1' 0\r\n" + strings.Repeat("set a-key-that-makes-the-input-long v\r\n", count)))
-		if writer.EndInput(); writer.Closed() != ":1\r\n"+strings.Repeat("+OK\r\n", count) {
+		writer.EndInput()
+		if writer.Closed() != ":1\r\n"+strings.Repeat("+OK\r\n", count) {
 			t.Errorf("server %d has not answered all commands before a half-close", i)
 		}
 	}

@@ -102,7 +102,8 @@ func (c *spreadCluster) concurrently(t *testing.T, n int, client func(t *testing
 	for i := range n {
 		clients.Go(func() { t.Run("client", func(t *testing.T) { client(t, i, c.dial(t, i)) }) })
 	}
-	if clients.Wait(); t.Failed() {
+	clients.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 }

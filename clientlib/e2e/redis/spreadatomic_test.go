@@ -155,7 +155,8 @@ func (c *spreadCluster) transactionWakesBlockedClients(t *testing.T) {
 			waiters, lines = append(waiters, c.dial(t, i+1)), append(lines, w[1])
 			waiters[i].Send(encode(w[0]))
 		}
-		if awaitBlocked(t, producer, len(writes)); len(lines) > 1 {
+		awaitBlocked(t, producer, len(writes))
+		if len(lines) > 1 {
 			transact(producer, lines...)
 		} else {
 			producer.Do(lines[0])
@@ -183,7 +184,8 @@ func (c *spreadCluster) blockingMovesTakeEachJobOnce(t *testing.T) {
 		move := fmt.Sprintf([]string{"blmove jobs taken%d right left 0", "brpoplpush jobs taken%d 0"}[i%2], i)
 		for job := ""; job != "stop"; {
 			reply := conn.Do(move)
-			if job = flat(reply); reply[0] != '$' {
+			job = flat(reply)
+			if reply[0] != '$' {
 				t.Fatalf("%s: %q", move, reply)
 			}
 			taken[i] = slices.Insert(taken[i], 0, job)

@@ -224,7 +224,8 @@ func (c *cacheCluster) races(t *testing.T) {
 	for range 100 {
 		reader.cache(t, "get own")
 		reader.do("incr own")
-		if reader.do("client id"); len(reader.keys) == 0 {
+		reader.do("client id")
+		if len(reader.keys) == 0 {
 			t.Fatal("a write was answered long before its invalidation")
 		}
 	}
@@ -363,7 +364,8 @@ func TestRedisTrackingShowsKeysOnlyToReaders(t *testing.T) {
 	})
 	app.do("set secret 1")
 	app.awaitStale(t, "secret")
-	if reader.do("client id"); slices.Contains(reader.keys, "secret") {
+	reader.do("client id")
+	if slices.Contains(reader.keys, "secret") {
 		t.Errorf("a user without the read permission has got %q", reader.keys)
 	}
 }

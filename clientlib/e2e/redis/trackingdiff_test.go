@@ -216,7 +216,8 @@ func compareScenario(t *testing.T, redis, cluster trackingSide, script string) (
 		}
 	}
 	for name, c := range cluster.conns {
-		if c.do("client id"); slices.Contains(c.keys, flushed) {
+		c.do("client id")
+		if slices.Contains(c.keys, flushed) {
 			return false
 		} else if len(c.keys) > 0 || total == 0 {
 			t.Errorf("%s got %q after the %d expected invalidations", name, c.keys, total)

@@ -65,7 +65,8 @@ func walkDuringASplit(t *testing.T, layout string) {
 		return err == nil && len(config.Partitions) == 8 && !slices.ContainsFunc(config.Partitions, func(p proto.PartitionConfiguration) bool { return p.Ballot < 0 })
 	})
 	check(conns[1])
-	if do(conns[2], "flushdb"); do(conns[0], "exists "+strings.Join(names, " ")).Int() != 0 {
+	do(conns[2], "flushdb")
+	if do(conns[0], "exists "+strings.Join(names, " ")).Int() != 0 {
 		t.Error("keys have outlived FLUSHDB")
 	}
 }

@@ -68,7 +68,8 @@ func (c *idConn) Write(frame []byte) (int, error) {
 
 func (c *idConn) Read(b []byte) (int, error) {
 	for {
-		if n, err := c.Conn.Read(b); !c.muted.Load() {
+		n, err := c.Conn.Read(b)
+		if !c.muted.Load() {
 			return n, err
 		} else if err != nil {
 			return 0, err

@@ -51,7 +51,8 @@ func (a *App) produce(ctx context.Context, c Client, _ *rand.Rand, _ int) error 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, j := range batch {
-		if j.refused = errors.Is(err, ErrRefused); err == nil {
+		j.refused = errors.Is(err, ErrRefused)
+		if err == nil {
 			j.pushed.acknowledged = a.tick()
 		}
 	}

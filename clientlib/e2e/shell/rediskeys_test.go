@@ -315,7 +315,8 @@ func TestConditionalWritesOnRedisKeysAreAtomic(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if slices.Sort(codes); !slices.Equal(codes, []int{0, 1, 1, 1}) {
+		slices.Sort(codes)
+		if !slices.Equal(codes, []int{0, 1, 1, 1}) {
 			t.Fatalf("round %d: exit codes %v", round, codes)
 		}
 	}

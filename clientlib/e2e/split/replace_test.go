@@ -61,7 +61,8 @@ func (s *heldShell) kill() {
 func (s *heldShell) finish(t *testing.T) {
 	t.Helper()
 	s.release()
-	if <-s.ended; !s.ProcessState.Success() {
+	<-s.ended
+	if !s.ProcessState.Success() {
 		t.Fatalf("%v:\n%s", s.ProcessState, &s.out)
 	}
 }

@@ -202,7 +202,8 @@ func TestMerge(t *testing.T) {
 		t.Fatal(err)
 	}
 	shell.release()
-	if <-shell.ended; shell.ProcessState.Success() {
+	<-shell.ended
+	if shell.ProcessState.Success() {
 		t.Error("an interrupted merge succeeded")
 	}
 	if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merging") || strings.Contains(out, "replacement.") {

@@ -203,7 +203,8 @@ func (l *redisLoad) do(line string) string {
 		if err == nil && reply[0] != '-' {
 			return reply
 		}
-		if l.conn = nil; time.Now().After(deadline) || strings.HasPrefix(reply, "-WRONGTYPE") {
+		l.conn = nil
+		if time.Now().After(deadline) || strings.HasPrefix(reply, "-WRONGTYPE") {
 			l.t.Errorf("%.100s: %q, %v", line, reply, err)
 		}
 	}

@@ -114,7 +114,8 @@ func (f *Follower) add(p plan, db int, key []byte, end int64, s step) {
 	if named && table == nil || end <= f.ahead[n].from {
 		return
 	}
-	switch w := p.of(n); {
+	w := p.of(n)
+	switch {
 	case s.words == nil || table == nil || end <= max(f.unsureUntil, f.ahead[n].to):
 		w.fetch = true
 	case s.guard == nil: // the key's previous value is irrelevant

@@ -90,7 +90,8 @@ func (s *spool) Read(b []byte) (int, error) {
 	}
 	at := s.taken % fileBytes
 	n, err := s.files[0].ReadAt(b[:min(int64(len(b)), s.filled-s.taken, fileBytes-at)], at)
-	if s.taken += int64(n); at+int64(n) == fileBytes {
+	s.taken += int64(n)
+	if at+int64(n) == fileBytes {
 		_ = s.files[0].Close() // it has been read completely
 		s.files = s.files[1:]
 	}

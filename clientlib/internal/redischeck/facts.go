@@ -78,7 +78,8 @@ func Gather(ctx context.Context, s *redisconn.Server, o *Options) (_ *Facts, err
 	}
 	scan := keyScan{conn: c, facts: f, options: o}
 	for _, db := range slices.Sorted(maps.Keys(f.Keys)) {
-		if err := scan.database(ctx, db); ctx.Err() != nil { // it has closed the connection
+		err := scan.database(ctx, db)
+		if ctx.Err() != nil { // it has closed the connection
 			return nil, ctx.Err()
 		} else if err != nil {
 			return nil, err
@@ -128,7 +129,8 @@ func parseFacts(reply resp.Reply) *Facts {
 	for field, value := range info {
 		var calls int64
 		if name, ok := strings.CutPrefix(field, "cmdstat_"); ok {
-			if _, _ = fmt.Sscanf(value, "calls=%d", &calls); calls > 0 { // otherwise Redis has rejected them all
+			_, _ = fmt.Sscanf(value, "calls=%d", &calls)
+			if calls > 0 { // otherwise Redis has rejected them all
 				f.Commands[strings.ToLower(name)] = Use{Calls: calls}
 			}
 		}

@@ -54,7 +54,8 @@ func (s *keyScan) report(level Level, name []byte, format string, args ...any) {
 		i, f.Unfit = len(f.Unfit), append(f.Unfit, KeyGroup{Level: level, Why: why})
 	}
 	g := &f.Unfit[i]
-	if g.Count++; len(g.Examples) < maxExamples {
+	g.Count++
+	if len(g.Examples) < maxExamples {
 		g.Examples = append(g.Examples, fmt.Sprintf("%.100q in database %d", name, s.db))
 	}
 }
@@ -80,7 +81,8 @@ func (s *keyScan) database(ctx context.Context, db int) error {
 		}
 		var keys []key
 		for _, name := range r.At(1).Items {
-			if keys = append(keys, key{name: name.Text}); len(keystore.HashKey(name.Text)) < len(name.Text) {
+			keys = append(keys, key{name: name.Text})
+			if len(keystore.HashKey(name.Text)) < len(name.Text) {
 				s.facts.Tagged++
 			}
 		}
@@ -249,7 +251,8 @@ func parseStep(of keystore.Kind, at string, r resp.Reply) (sizes []int, next str
 
 func textSize(all []resp.Reply) (size int) {
 	for _, r := range all {
-		if size += textSize(r.Items); r.IsString() {
+		size += textSize(r.Items)
+		if r.IsString() {
 			size += r.Len
 		}
 	}
@@ -260,7 +263,8 @@ func textSize(all []resp.Reply) (size int) {
 func skim(in *bufio.Reader, depth int) (resp.Reply, error) {
 	const longestKept, deepest = 64, 3
 	r, err := resp.ReadHead(in)
-	if r.Text = slices.Clone(r.Text); err == nil && r.IsString() {
+	r.Text = slices.Clone(r.Text)
+	if err == nil && r.IsString() {
 		if r.Len <= longestKept {
 			text, _ := in.Peek(r.Len) // Discard returns the error
 			r.Text = slices.Clone(text)

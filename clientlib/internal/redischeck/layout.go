@@ -120,7 +120,8 @@ func Conclude(f *Facts) (layout, reason string) {
 	for _, d := range f.doubts() {
 		doubted = append(doubted, shown(d.command))
 	}
-	switch slices.Sort(refused); {
+	slices.Sort(refused)
+	switch {
 	case f.Cluster:
 		return proto.LayoutSlots, "slots suits the cluster-mode clients of a Redis Cluster"
 	case len(refused) > 0:

@@ -40,7 +40,8 @@ func (t Table) CheckAndMutate(ctx context.Context, key, checkSortKey []byte, che
 	sortKeys := [][]byte{checkSortKey}
 	var commands []wholekey.Command
 	for _, m := range mutations {
-		if sortKeys = append(sortKeys, m.SortKey); m.Del {
+		sortKeys = append(sortKeys, m.SortKey)
+		if m.Del {
 			commands = append(commands, delCommand(key, m.SortKey))
 		} else {
 			commands = append(commands, t.setCommands(key, [][]byte{m.SortKey}, [][]byte{m.Value}, m.TTL)...)

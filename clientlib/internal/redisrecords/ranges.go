@@ -102,7 +102,8 @@ func (t Table) Scan(ctx context.Context, key []byte, r Range, noValue bool, f fu
 		var rows []*clientlib.KeyValue
 		last := string(cursor) == keystore.FirstCursor
 		for pair := range slices.Chunk(reply[0].At(1).Items, 2) {
-			if last = last || r.endsBefore(pair[0].Text); r.Contains(pair[0].Text) {
+			last = last || r.endsBefore(pair[0].Text)
+			if r.Contains(pair[0].Text) {
 				v, err := t.value(pair[1])
 				if err != nil {
 					return err
@@ -135,7 +136,8 @@ func (t Table) MultiGetRangeOpt(ctx context.Context, key, start, stop []byte, o 
 	err = t.Scan(ctx, key, r, o.NoValue, func(batch []*clientlib.KeyValue) (bool, error) {
 		rows = append(rows, slices.DeleteFunc(batch, func(kv *clientlib.KeyValue) bool { return !passes(o.SortKeyFilter, kv.SortKey) })...)
 		if extra := len(rows) - o.MaxFetchCount; o.MaxFetchCount > 0 && extra > 0 {
-			if all = false; !o.Reverse {
+			all = false
+			if !o.Reverse {
 				rows = rows[:o.MaxFetchCount]
 				return false, nil
 			}

@@ -171,7 +171,8 @@ func interpretations(cmd *cobra.Command, typed []string) []interpretation {
 // an option lacks its value.
 func (r interpretation) split(cmd *cobra.Command, typed []string, literal []bool) (options, args []string, stray string, ok bool) {
 	argument := func(w string) {
-		if args = append(args, w); stray == "" && longOption.MatchString(w) {
+		args = append(args, w)
+		if stray == "" && longOption.MatchString(w) {
 			stray = w
 		}
 	}

@@ -20,7 +20,8 @@ type spillBuffer struct {
 }
 
 func (b *spillBuffer) Write(data []byte) (int, error) {
-	if b.memory.Write(data); b.memory.Len() >= maxInMemory {
+	b.memory.Write(data)
+	if b.memory.Len() >= maxInMemory {
 		if err := b.spill(); err != nil {
 			return 0, fmt.Errorf("cannot buffer a large key in $TMPDIR: %w", err)
 		}

@@ -35,7 +35,8 @@ func (w *serverWriter) writeInParts(k *key) error {
 	if err == nil {
 		err = w.publish(k, temporary)
 	}
-	if _, failed := w.conn.Do(wholekey.Words("UNLINK", temporary)); err == nil {
+	_, failed := w.conn.Do(wholekey.Words("UNLINK", temporary))
+	if err == nil {
 		return failed
 	}
 	return fmt.Errorf("the key %.1000q: %w", k.name, err)

@@ -76,7 +76,8 @@ func (g *group) add(r *clientlib.Record) error {
 
 func (g *group) storeString() error {
 	str := g.str
-	if g.str = nil; str == nil {
+	g.str = nil
+	if str == nil {
 		return nil
 	}
 	return g.records.add(str)
@@ -172,7 +173,8 @@ func (a *Assembler) addOwn(r *clientlib.Record, role keystore.Role) error {
 // decide passes on the records that were held back in case a head would follow, if none has.
 func (a *Assembler) decide() error {
 	g := &a.own
-	if g.decided = true; g.hasHead {
+	g.decided = true
+	if g.hasHead {
 		return nil
 	}
 	if a.mayLackHead(g, a.last.HashKey) {

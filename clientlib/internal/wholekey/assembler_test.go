@@ -228,7 +228,8 @@ func TestNativeRecordsPassUnchanged(t *testing.T) {
 		want = append(want, "native "+r)
 	}
 	got := newCollector(true).feed(t, parse(nativeRecords...)).events
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -242,7 +243,8 @@ func TestNativeRecordsBecomeKeysOrStrays(t *testing.T) {
 	}
 	got := newCollector(false).feed(t, parse(nativeRecords...)).events
 	slices.Sort(want)
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -282,7 +284,8 @@ func TestRewindPassesEverythingOnce(t *testing.T) {
 					c.rewind()
 				}
 				c.feed(t, records)
-				if slices.Sort(c.events); !slices.Equal(c.events, want.events) || !maps.Equal(c.keys, want.keys) {
+				slices.Sort(c.events)
+				if !slices.Equal(c.events, want.events) || !maps.Equal(c.keys, want.keys) {
 					t.Fatalf("rewound after %d and %d records: got\n%q, want\n%q", first, second, c.events, want.events)
 				}
 			}

@@ -42,7 +42,8 @@ func (w *commandWriter) put(ctx context.Context, p *keystore.Piece) (kept bool, 
 	} else if p.Expires != 0 {
 		all = append(all, Words("PEXPIREAT", w.Key, p.Expires, "NX"))
 	}
-	if all = append(all, fields...); p.First {
+	all = append(all, fields...)
+	if p.First {
 		all = slices.Insert(all, 0, Words("DEL", w.Key))
 	}
 	if len(all) > 0 {

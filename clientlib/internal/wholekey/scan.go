@@ -72,7 +72,8 @@ func (s *Scan) Partition(ctx context.Context, part int, a *Assembler) error {
 		r, err := scanner.NextRecord(ctx)
 		if errors.Is(err, clientlib.ErrStateLost) {
 			reached := a.resume.last
-			if a.rewind(); a.resume.last != reached {
+			a.rewind()
+			if a.resume.last != reached {
 				restarts = 0
 			}
 			if restarts++; restarts > maxRestarts {

@@ -21,7 +21,8 @@ func (t *tempFile) Write(b []byte) (n int, err error) {
 	if err == nil {
 		n, err = t.file.WriteAt(b, t.size)
 	}
-	if t.size += int64(n); err != nil {
+	t.size += int64(n)
+	if err != nil {
 		return n, fmt.Errorf("cannot buffer records in $TMPDIR: %w", err)
 	}
 	return n, nil

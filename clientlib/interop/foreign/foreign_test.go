@@ -137,7 +137,8 @@ func suite(t *testing.T, dir, file string, tests int, command ...string) {
 	if _, after, ok := strings.Cut(out, "\nrefused "); ok {
 		fmt.Sscan(after, &refused)
 	}
-	if t.Logf("%d writes were refused during the split", refused); refused > 16 {
+	t.Logf("%d writes were refused during the split", refused)
+	if refused > 16 {
 		t.Errorf("%d writes were refused during a split of four partitions:\n%s", refused, out)
 	}
 	if err := admin.DropTable(ctx, table); err != nil {

@@ -126,7 +126,8 @@ func (w *author) write() {
 	expires := time.Now().Add(ttl).Unix()
 	did := func(what string, err error, r record, sort ...[]byte) {
 		for _, k := range sort {
-			if w.Records[hash+"/"+string(k)] = r; err != nil {
+			w.Records[hash+"/"+string(k)] = r
+			if err != nil {
 				delete(w.Records, hash+"/"+string(k))
 			}
 		}

@@ -241,7 +241,8 @@ func TestBackup(t *testing.T) {
 	defer shell(t, "drop", table, "--yes")
 	want := map[string]string{}
 	for round := range 3 {
-		switch write(t, round, want); round {
+		write(t, round, want)
+		switch round {
 		case 1:
 			compact(t)
 		case 2:

@@ -134,7 +134,8 @@ func (r *sentinelRun) start(dir, file string, args []string, interpreter ...stri
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			r.report(lines.Text())
 		}
-		if err := cmd.Wait(); r.t.Context().Err() == nil {
+		err := cmd.Wait()
+		if r.t.Context().Err() == nil {
 			r.t.Errorf("%s has ended: %v", file, err)
 		}
 	})

@@ -43,7 +43,8 @@ func (s *jobSystem) startWorker(t *testing.T, at target) {
 		s.log, _ = s.run(t.Context(), at, "work") // any exit before the end is a failure
 	}()
 	t.Cleanup(func() {
-		if <-s.exited; t.Failed() {
+		<-s.exited
+		if t.Failed() {
 			t.Logf("the output of %s ends with:\n%s", s.name, s.log[max(0, len(s.log)-4000):])
 		}
 	})

@@ -57,7 +57,8 @@ func (r *Reader) decode(text io.Reader, begin []byte, charset string, o *tabular
 	case bytes.HasPrefix(begin, []byte("\xfe\xff")):
 		set, mark, r.encoding = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), 2, "UTF-16"
 	case set != nil:
-		if o.Charset, r.encoding = charset, charset; keepsASCII(set) {
+		o.Charset, r.encoding = charset, charset
+		if keepsASCII(set) {
 			r.charset = charset
 		}
 	default:

@@ -36,12 +36,14 @@ func checkFolder(t *testing.T, dir string, tables []table, options func(variant 
 				t.Fatal(err)
 			}
 			name := filepath.Base(path)
-			if all++; checkFile(t, name, string(text), options(strings.Split(name, ".")[1]), want) {
+			all++
+			if checkFile(t, name, string(text), options(strings.Split(name, ".")[1]), want) {
 				exact++
 			}
 		}
 	}
-	if t.Logf("%d of %d files need no option", exact, all); 3*exact < all {
+	t.Logf("%d of %d files need no option", exact, all)
+	if 3*exact < all {
 		t.Error("too many files are refused")
 	}
 }

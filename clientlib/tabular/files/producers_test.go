@@ -66,7 +66,8 @@ func (t table) equals(records []tabular.Record) bool {
 func withOptions(t *testing.T, o files.Options, options string) files.Options {
 	t.Helper()
 	for pair := range slices.Chunk(strings.Fields(options), 2) {
-		switch value := strings.Trim(pair[1], "'"); pair[0] {
+		value := strings.Trim(pair[1], "'")
+		switch pair[0] {
 		case "--dialect":
 			o.Text.Dialect = value
 		case "--null":

@@ -97,7 +97,8 @@ func (o *Output) NewSink(w io.Writer, first bool) (tabular.Sink, error) {
 	default:
 		comma := o.Comma
 		if comma == 0 {
-			if comma = ','; o.Format == TSV {
+			comma = ','
+			if o.Format == TSV {
 				comma = '\t'
 			}
 		}

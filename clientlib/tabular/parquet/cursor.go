@@ -59,7 +59,8 @@ func (c *cursor) peek() (parquet.Value, error) {
 			}
 		}
 		n, err := c.values.ReadValues(c.batch)
-		if c.left = c.batch[:n]; err != nil && !errors.Is(err, io.EOF) {
+		c.left = c.batch[:n]
+		if err != nil && !errors.Is(err, io.EOF) {
 			return parquet.Value{}, err
 		}
 		if err != nil || n == 0 {

@@ -86,7 +86,8 @@ func (w *jsonWriter) value(n *node) {
 		entries := n.children[0]
 		w.repeat(entries, "{}", func() {
 			from := len(w.out)
-			if w.field(entries.children[0]); len(w.out) > from && w.out[from] != '"' {
+			w.field(entries.children[0])
+			if len(w.out) > from && w.out[from] != '"' {
 				w.quoteFrom(from)
 			}
 			w.out = append(w.out, ':')
@@ -107,7 +108,8 @@ func (w *jsonWriter) value(n *node) {
 
 func (w *jsonWriter) leaf(n *node) {
 	v, err := w.cursors[n.leaves[0]].take()
-	if w.fail(err); err != nil || v.IsNull() {
+	w.fail(err)
+	if err != nil || v.IsNull() {
 		w.out = append(w.out, "null"...)
 		return
 	}

@@ -150,7 +150,8 @@ func appendSeconds(dst []byte, n int64, unit time.Duration) []byte {
 func appendInterval(dst []byte, v parquet.Value) []byte {
 	b := v.ByteArray()
 	months, days, millis := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:]), binary.LittleEndian.Uint32(b[8:])
-	if dst = append(dst, 'P'); months > 0 {
+	dst = append(dst, 'P')
+	if months > 0 {
 		dst = fmt.Appendf(dst, "%dM", months)
 	}
 	if days > 0 {
@@ -199,7 +200,8 @@ func appendDecimal(dst []byte, v parquet.Value, scale int) []byte {
 		n.SetInt64(v.Int64())
 	default: // big endian, two's complement
 		b := v.ByteArray()
-		if n.SetBytes(b); len(b) > 0 && b[0] >= 0x80 {
+		n.SetBytes(b)
+		if len(b) > 0 && b[0] >= 0x80 {
 			n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(len(b)*8)))
 		}
 	}

@@ -27,7 +27,8 @@ func (t TableID) String() string { return fmt.Sprintf("%d/%v", t.ID, t.UUID) }
 func ParseTableID(text string) (t TableID, err error) {
 	number, uuid, _ := strings.Cut(text, "/")
 	id, err := strconv.ParseInt(number, 10, 32)
-	if t.ID = int32(id); err == nil {
+	t.ID = int32(id)
+	if err == nil {
 		t.UUID, err = proto.ParseTableUUID(uuid)
 	}
 	return t, err

@@ -188,7 +188,8 @@ func (r *route) extend(spans []Span, from Base, end int64) (resumes proto.Decree
 		case span.First > max(next, from.Decree+1):
 			return span.First
 		case span.Last >= next:
-			if next = span.Last + 1; span.Last >= span.First && !arrived {
+			next = span.Last + 1
+			if span.Last >= span.First && !arrived {
 				r.found = append(r.found, located{r.chain, span})
 			}
 		}
@@ -259,7 +260,8 @@ func Replay(ctx context.Context, s objstore.Store, p Partition, from Base, until
 				}
 			// If the segment ends before end, a later timestamp in it is from a wrong clock.
 			case m.Timestamp < end || got.Time < end:
-				if applied = m.Timestamp; m.Decree >= next {
+				applied = m.Timestamp
+				if m.Decree >= next {
 					next++
 					failed = apply(m)
 				}

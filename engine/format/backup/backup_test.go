@@ -85,7 +85,8 @@ func TestReadsApacheBackup(t *testing.T) {
 	}
 	var last int64
 	problems := must(backup.Verify(ctx, s, theirs, func(done, total int64) {
-		if last = done; total != 33644 {
+		last = done
+		if total != 33644 {
 			t.Errorf("%d bytes to read", total)
 		}
 	}))(t)

@@ -26,7 +26,8 @@ func testChecksum(t *testing.T, open Opener) {
 		t.Fatal(err)
 	}
 	s.StageChecksum(2, proto.HistoryChecksum{Ballot: 1 << 50, Sum: 2})
-	if apply(t, s, 2, batch(key("h", "s"), []byte("2"))); s.AppliedChecksum().Sum != 2 {
+	apply(t, s, 2, batch(key("h", "s"), []byte("2")))
+	if s.AppliedChecksum().Sum != 2 {
 		t.Errorf("decree 2 has checksum %v", s.AppliedChecksum())
 	}
 	reopen(dir, 1, flushed)

@@ -37,7 +37,8 @@ func Time(t *testing.T, open Opener, setTime func(micros int64, confirmed bool))
 		for _, k := range [][]byte{expired, live, permanent, ruled, tombstone} {
 			var b engine.GetBatch
 			b.Add(k)
-			if s.MultiGet(&b, engine.TierAll); b.Outcome(0) == engine.Found {
+			s.MultiGet(&b, engine.TierAll)
+			if b.Outcome(0) == engine.Found {
 				v, err := engine.ParseValue(s.DataVersion(), b.Value(0))
 				if err != nil {
 					t.Fatal(err)

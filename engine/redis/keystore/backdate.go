@@ -55,7 +55,8 @@ func (k *Key) inBackground(work func()) {
 		w.background = engine.TimetagTimestamp(head.Timetag)
 	}
 	work()
-	if w.background = 0; w.backdated != before {
+	w.background = 0
+	if w.backdated != before {
 		k.markAmended()
 	}
 }
@@ -68,7 +69,8 @@ func (w *Tx) backdate(m *write) {
 	if hash, _, _ := engine.SplitKey(m.key); isDue(hash) {
 		return
 	}
-	if w.backdated++; m.at != 0 {
+	w.backdated++
+	if m.at != 0 {
 		return
 	}
 	old, found := w.stored(m.key)
@@ -90,7 +92,8 @@ func (w *Tx) dateAfter(raw []byte, timestamp int64) int64 {
 
 // takeOver schedules the background work of a key that a client has made this cluster's.
 func (k *Key) takeOver() {
-	if k.timetag = 0; k.hasWork() {
+	k.timetag = 0
+	if k.hasWork() {
 		k.schedule(k.w.Now())
 	}
 }
@@ -134,7 +137,8 @@ func NewAmendments(store engine.Store, from []byte, since int64) (Amendments, er
 	}
 	var marks engine.GetBatch
 	marks.Add(append(bytes.Clone(prefix), markAmended...))
-	if hash, _, _ := engine.SplitKey(from); tagged {
+	hash, _, _ := engine.SplitKey(from)
+	if tagged {
 		marks.Add(engine.AppendKey(nil, hash, []byte(markAmended)))
 	}
 	store.MultiGet(&marks, engine.TierAll)

@@ -53,7 +53,8 @@ func (s *Stored) Enter() { s.running++ }
 
 // Leave ends a command, and recovers the panic with which Charge has stopped it.
 func (s *Stored) Leave() {
-	if s.running--; !s.Stopped() {
+	s.running--
+	if !s.Stopped() {
 		return
 	}
 	if r := recover(); r != nil && r != (halted{}) {

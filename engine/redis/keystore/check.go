@@ -37,7 +37,8 @@ func (w *Tx) Check(name []byte) (problems []string) {
 	w.hash = w.HashKeyOf(name)
 	in := inspection{k: w.at(name)}
 	in.run()
-	if w.hash = hash; w.walked >= manyInspected {
+	w.hash = hash
+	if w.walked >= manyInspected {
 		w.bytes = max(w.bytes, MaxScanBytes+1) // ends the step of ScanKeys
 	}
 	return in.problems
@@ -46,7 +47,8 @@ func (w *Tx) Check(name []byte) (problems []string) {
 // Repair is Check that also corrects the key, or a part of it.
 func (w *Tx) Repair(name []byte) RepairOutcome {
 	in := inspection{k: w.at(name), fix: true}
-	switch in.k.inBackground(in.run); {
+	in.k.inBackground(in.run)
+	switch {
 	case in.unfinished:
 		return RepairUnfinished
 	case len(in.problems) > 0:
@@ -76,7 +78,8 @@ type inspection struct {
 // found notes a problem, and reports whether the caller is to correct a record now.
 func (in *inspection) found(problem string) bool {
 	if !slices.Contains(in.problems, problem) {
-		if in.problems = append(in.problems, problem); in.fix {
+		in.problems = append(in.problems, problem)
+		if in.fix {
 			in.k.w.noteModified(in.k.name)
 		}
 	}
@@ -119,7 +122,8 @@ func (in *inspection) discard(raw []byte, problem string) {
 // open reads the head, and reports whether the key can be examined.
 func (in *inspection) open() bool {
 	k := in.k
-	if k.openHead(); k.expired != nil || k.kind == KindForeign || len(k.hash) == 0 {
+	k.openHead()
+	if k.expired != nil || k.kind == KindForeign || len(k.hash) == 0 {
 		in.partial = k.expired != nil
 		return false
 	}
@@ -164,7 +168,8 @@ func (in *inspection) run() {
 		in.checkStream()
 	}
 	if in.fix && len(in.problems) > 0 && k.kind != KindNone {
-		if k.nonEmpty = false; !in.unfinished || !k.empty() {
+		k.nonEmpty = false
+		if !in.unfinished || !k.empty() {
 			k.Save()
 		}
 	}
@@ -288,7 +293,8 @@ func hasContentShape(sort, value []byte) bool {
 	if len(sort) <= len(markList) || int(sort[1]) == len(sort)-len(markList) {
 		return false
 	}
-	switch rest := sort[len(markList):]; string(sort[:len(markList)]) {
+	rest := sort[len(markList):]
+	switch string(sort[:len(markList)]) {
 	case markGeneration:
 		return len(rest) > 8 && rest[0] < ' '
 	case markChunk:
@@ -310,7 +316,8 @@ func hasContentShape(sort, value []byte) bool {
 
 // removeLostMembers is the part of run that concerns only this cluster's records.
 func (in *inspection) removeLostMembers() {
-	if in.removedAt = 0; in.open() && in.k.kind <= KindHash && in.k.w.isOwn(in.loser) {
+	in.removedAt = 0
+	if in.open() && in.k.kind <= KindHash && in.k.w.isOwn(in.loser) {
 		in.checkLostMembers()
 	}
 }

@@ -21,7 +21,8 @@ func (in *inspection) checkSet() {
 		n++
 		in.checkExpiry(raw, v)
 	})
-	if in.setCount(n); n == 0 {
+	in.setCount(n)
+	if n == 0 {
 		in.found("the key is empty")
 	}
 }
@@ -45,7 +46,8 @@ func (in *inspection) checkHash() {
 	k.walkElements(nil, part{passing: true}, func(name []byte, v engine.Value) bool {
 		k.w.keySize = 0
 		if _, listed := k.listedDeadline(name, v.Expire); !listed {
-			if n++; isOwnExpiry(v.Expire, k.expire) && in.found("the expiry of a field is not indexed") {
+			n++
+			if isOwnExpiry(v.Expire, k.expire) && in.found("the expiry of a field is not indexed") {
 				k.listDeadline(name, millisOf(v.Expire))
 			}
 		}
@@ -71,7 +73,8 @@ func (in *inspection) checkDeadlines() (n int64) {
 				return
 			}
 		}
-		if n++; k.soonest == 0 || second < k.soonest {
+		n++
+		if k.soonest == 0 || second < k.soonest {
 			in.found("the head misses the expiry of a field")
 			k.soonest = second
 		}
@@ -123,7 +126,8 @@ func (in *inspection) checkSorted() {
 	if !ranked {
 		in.found("the index of ranks is wrong")
 	}
-	if in.setCount(n); n == 0 {
+	in.setCount(n)
+	if n == 0 {
 		in.found("the key is empty")
 	}
 	if in.fix && (difference != 0 || !ranked) {

@@ -173,7 +173,8 @@ func (in *inspection) checkPending(g *Group) {
 		}
 	}
 	link := func(list *PendingList, scope pendingScope, last, p *relinked) {
-		if list.Count, list.Last = list.Count+1, p.ID; last == nil {
+		list.Count, list.Last = list.Count+1, p.ID
+		if last == nil {
 			list.First = p.ID
 		} else {
 			last.next[scope], p.prev[scope] = p.ID, last.ID

@@ -179,7 +179,8 @@ func (k *Key) divide() {
 	if k.IsChunked() { // the string was hiding it
 		k.drop()
 	}
-	if k.purge(); !k.dropped {
+	k.purge()
+	if !k.dropped {
 		k.head = head{}
 	}
 	k.kind, k.extended, k.expire = KindString, true, k.w.lasting()

@@ -71,7 +71,8 @@ type arrival struct {
 func (w *Tx) arrivalFor(prefix, name []byte) arrival {
 	a := arrival{k: w.at(name), prefix: prefix}
 	if v, found := w.stored(a.k.home([]byte(markHead))); found {
-		if a.timetag = max(v.Timetag, 2); !engine.Expired(v.Expire, w.Env.NowEpoch) {
+		a.timetag = max(v.Timetag, 2)
+		if !engine.Expired(v.Expire, w.Env.NowEpoch) {
 			a.k.head, a.k.expire, a.k.hasHead = parseHead(v.User), v.Expire, true
 		}
 	}

@@ -21,7 +21,8 @@ func (k *Key) CopyTo(to *Key) {
 		// Native fields may outlast a string. Without them, no field needs a lookup.
 		empty := to.extended && !to.converting && to.count == 0 && to.soonest == 0
 		k.Elements(func(name []byte, v engine.Value) bool {
-			if at := k.Hash().FieldExpiry(name, v.Expire).At; empty {
+			at := k.Hash().FieldExpiry(name, v.Expire).At
+			if empty {
 				to.Hash().writeField(name, v.User, at, true)
 			} else {
 				to.Hash().PutField(name, v.User, at)

@@ -120,7 +120,8 @@ func (w *Tx) Reap(from int64, skip func(hash uint64, at int64) bool) (visited in
 		w.remove(raw)
 		mark, name := raw[2+dueHashLen:][:len(markDue)], raw[2+dueHashLen+len(markDue):]
 		w.hash = w.HashKeyOf(name)
-		switch k := w.at(name); {
+		k := w.at(name)
+		switch {
 		case string(mark) == markDue:
 			k.inBackground(k.visit)
 		case string(mark) == markConflict:
@@ -173,17 +174,20 @@ func (w *Tx) mayVisit(raw []byte) bool {
 // visit does a step of a key's background work, and schedules the next visit.
 func (k *Key) visit() {
 	k.visitStage(quota{stepRecords, stepBytes})
-	if k.openHead(); k.leaveToOwner() {
+	k.openHead()
+	if k.leaveToOwner() {
 		return
 	}
 	if k.expired != nil && k.expired.extended || k.kind == KindHash && k.Hash().hasExpiredFields() && !k.Exists() {
-		if k.purge(); k.reclaiming {
+		k.purge()
+		if k.reclaiming {
 			k.schedule(k.w.Now())
 		}
 		return
 	}
 	more := k.reclaiming
-	switch q := (quota{stepRecords, stepBytes}); {
+	q := (quota{stepRecords, stepBytes})
+	switch {
 	case k.converting:
 		k.convert(q)
 		k.storeHead()

@@ -77,7 +77,8 @@ func (k *Key) walkElements(from []byte, p part, visit func(name []byte, v engine
 	} else {
 		all = k.generationElements()
 	}
-	switch p.lower, p.upper = all.lower, all.upper; {
+	p.lower, p.upper = all.lower, all.upper
+	switch {
 	case from == nil:
 	case p.reverse:
 		p.upper = successor(rawOf(from))

@@ -88,7 +88,8 @@ func (k *Key) convert(q quota) {
 			if _, listed := k.Hash().listedDeadline(name, r.Expire); listed {
 				continue // and counted
 			}
-			if k.count++; isOwnExpiry(r.Expire, k.oldExpire) {
+			k.count++
+			if isOwnExpiry(r.Expire, k.oldExpire) {
 				k.Hash().listDeadline(name, millisOf(r.Expire))
 				continue
 			}

@@ -178,7 +178,8 @@ func (k Hash) unlistExpiredFields(q quota) {
 	if next == nil { // an empty quota finds the first live deadline
 		_, next = k.w.collect([]keyRange{{live, all.upper}}, k.deadlineRecord(k.soonest, nil), false, quota{})
 	}
-	if k.soonest = 0; len(next) >= len(live) {
+	k.soonest = 0
+	if len(next) >= len(live) {
 		k.soonest = binary.BigEndian.Uint32(next[len(all.lower):])
 	}
 }

@@ -81,7 +81,8 @@ func (k *Key) purge() {
 		k.w.remove(k.home())
 	}
 	if k.expired != nil {
-		if *k = *k.expired; k.hasLostItsFields() {
+		*k = *k.expired
+		if k.hasLostItsFields() {
 			k.w.noteExpiredFields(k, true)
 		} else if k.extended {
 			k.w.noteExpired(k)
@@ -123,7 +124,8 @@ func (k *Key) Become(as Kind) {
 // create gives an absent key a type and an expiry.
 func (k *Key) create(as Kind, e Expiry) {
 	if as != KindString && !k.headRead { // a native client may have written a string over the key
-		if k.openHead(); k.kind != KindNone && k.kind != KindForeign {
+		k.openHead()
+		if k.kind != KindNone && k.kind != KindForeign {
 			k.drop()
 		}
 	}

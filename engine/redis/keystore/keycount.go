@@ -78,7 +78,8 @@ func (w *Tx) countStep(from []byte) (n keycache.Count) {
 		}
 		return w.Spent < limit
 	})
-	if n.Until = w.firstExpiry(); !w.Stopped() {
+	n.Until = w.firstExpiry()
+	if !w.Stopped() {
 		w.counts().PutStep(w.reading(), from, n)
 	}
 	return n
@@ -114,7 +115,8 @@ func (w *Tx) EstimateKeys(partitions int) (keys int64, more bool) {
 	if !renews {
 		units = 0
 	}
-	if w.countOn(&e.Pass, units); e.Pass.Next == nil {
+	w.countOn(&e.Pass, units)
+	if e.Pass.Next == nil {
 		e.Keys, e.Counted = e.Pass.Keys, e.Pass.Keys
 	} else { // sampling misses keys much more often than it invents them
 		e.Keys = max(e.Counted, e.Pass.Keys+w.sampleCount(bytes.TrimPrefix(e.Pass.Next, []byte(markRevisit))))

@@ -38,7 +38,8 @@ func (x *KeyIndex) Add(key []byte) {
 		return
 	}
 	keys := slices.Insert(x.chunks[chunk], at, key)
-	if x.chunks[chunk] = keys; len(keys) == maxChunk {
+	x.chunks[chunk] = keys
+	if len(keys) == maxChunk {
 		upper := append(make([][]byte, 0, maxChunk), keys[maxChunk/2:]...)
 		clear(keys[maxChunk/2:])
 		x.chunks[chunk] = keys[:maxChunk/2]

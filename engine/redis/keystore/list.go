@@ -35,7 +35,8 @@ func (k List) Push(values [][]byte, left bool) {
 			k.last++
 		}
 	}
-	switch n := int64(len(values)); {
+	n := int64(len(values))
+	switch {
 	case runs == nil:
 	case left:
 		joined := listRuns{{listPlace{k.first, 0}, n}}

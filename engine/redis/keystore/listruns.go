@@ -39,7 +39,8 @@ func parseListPlace(text []byte) (p listPlace, ok bool) {
 	if len(text) != 8 && len(text) != 16 {
 		return p, false
 	}
-	if p.position = int64(binary.BigEndian.Uint64(text) ^ 1<<63); len(text) == 16 {
+	p.position = int64(binary.BigEndian.Uint64(text) ^ 1<<63)
+	if len(text) == 16 {
 		p.sub = int64(binary.BigEndian.Uint64(text[8:]))
 	}
 	return p, -maxPositions < p.position && p.position < maxPositions && (len(text) == 8 || 0 < p.sub && p.sub < maxPositions)
@@ -87,7 +88,8 @@ func (k List) eachRun(visit func(listRun) bool) {
 	for c := readingCodec(k.runs); len(c.b) > 0; {
 		var distance int64
 		c.ints(&distance, &r.start.sub, &r.n)
-		if r.start.position += distance; !visit(r) {
+		r.start.position += distance
+		if !visit(r) {
 			return
 		}
 	}
@@ -97,7 +99,8 @@ func (k List) allRuns() listRuns { return slices.Collect(k.eachRun) }
 
 // setRuns changes the head. The runs must have been joined.
 func (k List) setRuns(all listRuns) {
-	if k.runs, k.count = nil, 0; len(all) == 0 {
+	k.runs, k.count = nil, 0
+	if len(all) == 0 {
 		k.last = k.first
 		return
 	}

@@ -93,7 +93,8 @@ func (k List) rearrange(all []shift, inserted []byte) {
 		return s.n
 	}
 	for i, s := range all {
-		if n += s.n; staying(s) > staying(all[anchor]) {
+		n += s.n
+		if staying(s) > staying(all[anchor]) {
 			anchor = i
 		}
 	}
@@ -162,7 +163,8 @@ func (k List) move(all []shift, inserted []byte) {
 	}
 	var runs listRuns
 	for _, s := range all {
-		if runs = runs.with(listRun{s.to, s.n}); s.moves() {
+		runs = runs.with(listRun{s.to, s.n})
+		if s.moves() {
 			for i, value := range values[:s.n] {
 				k.w.put(k.slotOf(s.to.plus(int64(i))), value, k.expire)
 			}

@@ -48,7 +48,8 @@ func (w *Tx) openCounted(name []byte, want Kind) *Key {
 	again := len(name) > 0 && w.latest == &name[0]
 	w.CountLookups(false)
 	k := w.OpenAs(name, want)
-	if w.counting = true; len(name) > 0 {
+	w.counting = true
+	if len(name) > 0 {
 		w.latest = &name[0]
 	}
 	switch {
@@ -64,7 +65,8 @@ func (w *Tx) openCounted(name []byte, want Kind) *Key {
 
 func (w *Tx) reviseMiss() {
 	k := w.missed
-	if w.missed = nil; k.kind == KindHash || w.asHash && !k.hasHead && k.expired == nil && w.liveRecords > w.liveBefore {
+	w.missed = nil
+	if k.kind == KindHash || w.asHash && !k.hasHead && k.expired == nil && w.liveRecords > w.liveBefore {
 		w.lookups.misses--
 		w.lookups.hits++
 	}

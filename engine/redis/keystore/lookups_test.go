@@ -18,7 +18,8 @@ func TestTallyCountsNoExpiryTwice(t *testing.T) {
 	var tally Tally
 	tally.Add(&l)
 	first := tally.Expired
-	if tally.Add(&l); tally.Expired != first || first > seconds*perSecond || first < seconds*perSecond*99/100 {
+	tally.Add(&l)
+	if tally.Expired != first || first > seconds*perSecond || first < seconds*perSecond*99/100 {
 		t.Errorf("of %d keys it counts %d, and %d after finding them again", seconds*perSecond, first, tally.Expired)
 	}
 }

@@ -112,7 +112,8 @@ func (w *Tx) NativeRecord(raw []byte, copies *RawCopies) (stored []byte, exist b
 		}
 	}
 	if stored, exist = w.fetch(raw); role == roleString && !isLive(w.Env, stored) {
-		if k.openHead(); k.IsChunked() {
+		k.openHead()
+		if k.IsChunked() {
 			return k.assembled(true), true
 		}
 	}
@@ -218,7 +219,8 @@ func (k *Key) putNative(name []byte, v engine.Value) (stored, ok bool) {
 	if k.kind == KindHash && k.Hash().hasExpiredFields() || k.isPlainHash() && k.expire != 0 {
 		k.Exists() // the field must not inherit the expiry of a hash without fields
 	}
-	switch k.purgeForNative(); {
+	k.purgeForNative()
+	switch {
 	case k.kind > KindHash:
 		return false, false
 	case k.kind == KindNone && k.dropped: // the reaper spares only the fields of a hash

@@ -91,7 +91,8 @@ func (it *cachedScan) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, o
 			return false, engine.WouldBlock, nil
 		case isHead && !l.KeysOnly, !isHead && bytes.Equal(prefix, last):
 		default:
-			if last = prefix; !it.isOtherKey(prefix, isHead, v.Timetag) {
+			last = prefix
+			if !it.isOtherKey(prefix, isHead, v.Timetag) {
 				return false, engine.WouldBlock, nil
 			}
 		}
@@ -126,7 +127,8 @@ type nativeScan struct {
 func (it *nativeScan) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, o engine.Outcome, err error) {
 	rows.Reset()
 	if raw := it.suspect; raw != nil {
-		if it.suspect = nil; bytes.Compare(raw, it.lower) >= 0 {
+		it.suspect = nil
+		if bytes.Compare(raw, it.lower) >= 0 {
 			_, err = it.replace(raw, rows, 0, l.KeysOnly)
 		}
 	}
@@ -188,11 +190,13 @@ func (it *nativeScan) replace(raw []byte, rows *engine.Rows, n int, keysOnly boo
 		it.cleared = raw
 		return false, nil
 	}
-	if rows.Truncate(n); inRange {
+	rows.Truncate(n)
+	if inRange {
 		rows.Append(raw, stored)
 	}
 	it.closeStored()
-	if it.rowLimit = 2; it.left.Reverse {
+	it.rowLimit = 2
+	if it.left.Reverse {
 		it.left.Upper = raw
 	} else {
 		it.left.Lower = append(raw, markList...)
@@ -209,7 +213,8 @@ func (it *nativeScan) closeStored() {
 
 // Close implements engine.Iterator.
 func (it *nativeScan) Close() {
-	if it.closeStored(); it.ownsSnapshot {
+	it.closeStored()
+	if it.ownsSnapshot {
 		it.snapshot.Close()
 	}
 }

@@ -48,7 +48,8 @@ func (k *Key) assembled(withValue bool) []byte {
 		if size = int(k.size); size > MaxString {
 			k.w.Stop(ErrStringTooLong)
 		}
-		if k.w.reserve(size); k.w.Stopped() {
+		k.w.reserve(size)
+		if k.w.Stopped() {
 			return nil
 		}
 	}

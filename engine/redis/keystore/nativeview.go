@@ -132,7 +132,8 @@ func (s *nativeSnapshot) lookUp(raw []byte, withValue bool) (stored []byte, err 
 	w := s.tx
 	w.Begin(nil)
 	if k, role := w.nativeKey(raw); role == roleString {
-		switch k.openHead(); {
+		k.openHead()
+		switch {
 		case !k.IsChunked() || k.hasString():
 		case k.size > MaxString && !s.view.headersOnly:
 			return nil, rrdb.ErrTooLong

@@ -165,7 +165,8 @@ func (w *Tx) Write(p *Piece) error {
 	case p.Keep && exists:
 		return ErrExists
 	}
-	if k.Clear(); len(p.Items) == 0 || w.hasPassed(p.Expires) {
+	k.Clear()
+	if len(p.Items) == 0 || w.hasPassed(p.Expires) {
 		return nil
 	}
 	if p.Kind == KindString {
@@ -173,7 +174,8 @@ func (w *Tx) Write(p *Piece) error {
 		return nil
 	}
 	k.create(p.Kind, w.expiryOf(p))
-	if k.rewritten = true; p.Extended {
+	k.rewritten = true
+	if p.Extended {
 		k.extend()
 	}
 	k.first, k.last = p.origin(), p.origin()

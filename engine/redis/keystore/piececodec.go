@@ -93,12 +93,14 @@ func codeStreamPart(c *streamCodec, part StreamPart) StreamPart {
 	case PendingPart:
 		wire = wirePending
 	}
-	switch c.ints(&wire); wire {
+	c.ints(&wire)
+	switch wire {
 	case wireEntry:
 		p, _ := part.(EntryPart)
 		count := uint64(len(p.Fields))
 		c.ids(&p.ID)
-		if c.uint(&count); !c.reading {
+		c.uint(&count)
+		if !c.reading {
 			for _, field := range p.Fields {
 				c.bytes(&field)
 			}

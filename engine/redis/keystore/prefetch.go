@@ -27,7 +27,8 @@ func (l Locator) Element(name []byte) []byte { return l.k.element(name) }
 // small collection, it returns the range of the others.
 func (w *Tx) Preview(name []byte) (lower, upper []byte) {
 	k := w.Open(name)
-	if k.Expiry(); k.isPlainString() {
+	k.Expiry()
+	if k.isPlainString() {
 		k.beneath()
 	}
 	if k.kind == KindString || k.extended {

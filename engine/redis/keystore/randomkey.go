@@ -37,7 +37,8 @@ func (w *Tx) RandomKey() (name []byte, ok bool) {
 		leaf = w.drawLeaf(tree)
 		some := w.keysIn(leaf.lower, leaf.upper, keyLeafSize+1)
 		if float64(len(some)) != leaf.size { // the partition has changed
-			if leaf.size = 0; len(some) == 0 {
+			leaf.size = 0
+			if len(some) == 0 {
 				tree.root, tree.bytes = nameNode{}, 0
 			}
 			if len(some) == 0 || len(some) > keyLeafSize {

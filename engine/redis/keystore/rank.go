@@ -128,14 +128,16 @@ func (p *rankNodes) parse(bounds, counts []byte, root bool, members int64) *rank
 	entries := 0
 	for i := 0; i < len(counts); entries++ {
 		count := uint64(counts[i])
-		if i++; count >= 0x80 {
+		i++
+		if count >= 0x80 {
 			count, i = uvarintAt(counts, i-1)
 		}
 		if at >= len(bounds) || i > len(counts) {
 			return nil
 		}
 		size := uint64(bounds[at])
-		if at++; size >= 0x80 {
+		at++
+		if size >= 0x80 {
 			size, at = uvarintAt(bounds, at-1)
 		}
 		if at > len(bounds) || size > uint64(len(bounds)-at) {
@@ -143,7 +145,8 @@ func (p *rankNodes) parse(bounds, counts []byte, root bool, members int64) *rank
 		}
 		allCounts[entries], allBounds[entries] = int64(count), bounds[at:at+int(size)]
 		members -= int64(count)
-		if at += int(size); root {
+		at += int(size)
+		if root {
 			var id uint64
 			id, at = uvarintAt(bounds, at)
 			n.ids, n.groups = append(n.ids, id), append(n.groups, nil)
@@ -200,7 +203,8 @@ func (k Sorted) rankRecord(mark string, id uint64) []byte {
 
 // group returns an entry of the root, or nil if the index is inconsistent.
 func (x *rankIndex) group(g int) *rankNode {
-	if id := x.root.ids[g]; x.root.groups[g] == nil {
+	id := x.root.ids[g]
+	if x.root.groups[g] == nil {
 		bounds, _ := x.k.w.get(x.k.rankRecord(markRankBounds, id))
 		counts, _ := x.k.w.get(x.k.rankRecord(markRankCounts, id))
 		n := x.k.w.rankNodes.parse(bounds.User, counts.User, false, x.root.counts[g])
@@ -434,7 +438,8 @@ func (x *rankIndex) divideLeaf(g, leaf int, size int64, budget *int64) (cuts int
 		})
 	}
 	// A leaf that could not be cut has no bounds that are short enough.
-	if from := x.lowerBound(g, leaf+cuts); oversized() && (cuts > 0 || !tried) {
+	from := x.lowerBound(g, leaf+cuts)
+	if oversized() && (cuts > 0 || !tried) {
 		if k.undivided == nil || bytes.Compare(from, k.undivided) < 0 {
 			k.undivided = append([]byte{}, from...)
 		}

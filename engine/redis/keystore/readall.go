@@ -13,7 +13,8 @@ func (w *Tx) ReadAll(name []byte, visit func(*Piece) bool) error {
 		for i := range p.Items {
 			bytes += len(name) + p.Items[i].Size() + recordOverhead
 		}
-		if w.bytes, w.kept, at = bytes, kept+len(p.Items), next; !visit(&p) || p.Last || w.Stopped() {
+		w.bytes, w.kept, at = bytes, kept+len(p.Items), next
+		if !visit(&p) || p.Last || w.Stopped() {
 			return nil
 		}
 	}

@@ -148,7 +148,8 @@ func (k *Key) reclaim(q quota) {
 	if p.settled == 0 {
 		done := k.deleteDead(&p, q)
 		if done && k.dropped && p.deleted >= manyTombstones {
-			if p.settled = k.w.Now() + sweepTime.Milliseconds(); k.w.Env.Tombstones {
+			p.settled = k.w.Now() + sweepTime.Milliseconds()
+			if k.w.Env.Tombstones {
 				p.settled += engine.TombstoneLife.Milliseconds()
 			}
 		}
@@ -178,7 +179,8 @@ func (k *Key) deleteDead(p *progress, q quota) (done bool) {
 	fields := k.home([]byte(markName))
 	for _, r := range some {
 		// A live field was written after the deletion, or in the same mutation.
-		if written := engine.TimetagTimestamp(r.Timetag); bytes.Compare(r.raw, fields) >= 0 {
+		written := engine.TimetagTimestamp(r.Timetag)
+		if bytes.Compare(r.raw, fields) >= 0 {
 			mayBeLive := k.kind == KindHash && (written >= p.fence || p.fence == math.MaxInt64 || r.Timetag == 0)
 			if written > p.fence || mayBeLive && k.isListed(k.elementOf(r.raw)) {
 				continue

@@ -129,7 +129,8 @@ func (s *treeSampler) descend(n *nameNode, upper []byte, q float64) (name []byte
 		}
 		names := s.namesIn(n.lower, upper, leafSize+1)
 		if len(names) <= leafSize {
-			if n.size = float64(max(len(names), 1)); needed >= float64(len(names)) {
+			n.size = float64(max(len(names), 1))
+			if needed >= float64(len(names)) {
 				return nil, false
 			}
 			return names[random.IntN(len(names))], true

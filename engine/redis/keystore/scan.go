@@ -81,7 +81,8 @@ func (w *Tx) ScanKeys(from []byte, count int, prefix []byte, visit func(*Candida
 		s.plain = bytes.Clone(hash)
 	}
 	r := w.rangeOfPrefix(prefix)
-	if s.seek = r.lower; bytes.Compare(from, r.lower) > 0 {
+	s.seek = r.lower
+	if bytes.Compare(from, r.lower) > 0 {
 		s.seek = from
 	}
 	for s.seek != nil && !w.Stopped() {
@@ -132,7 +133,8 @@ func (s *keyScan) record(raw []byte, v engine.Value) bool {
 	}
 	name, plain := named(hash, sort)
 	revisit := s.hasPlain && bytes.Equal(hash, s.plain)
-	if s.stepped = 0; plain && revisit {
+	s.stepped = 0
+	if plain && revisit {
 		s.skipTo = appendBehind(s.skipTo[:0], raw)
 		return true
 	}
@@ -171,7 +173,8 @@ func (w *Tx) KindOf(name []byte) Kind {
 	w.hash = w.HashKeyOf(name)
 	k := w.Open(name)
 	exists := k.Exists()
-	if w.hash = hash; !exists {
+	w.hash = hash
+	if !exists {
 		return KindNone
 	}
 	for _, second := range [...]uint32{secondOf(k.expiresAt), k.soonest, k.oldExpire} {

@@ -17,7 +17,8 @@ func (k Set) Add(names [][]byte) (n int64) {
 			n++
 		}
 	}
-	if k.count += n; n > 0 {
+	k.count += n
+	if n > 0 {
 		k.Save()
 	}
 	return n
@@ -31,7 +32,8 @@ func (k Set) Remove(names [][]byte) (n int64) {
 			n++
 		}
 	}
-	if k.count -= n; n > 0 {
+	k.count -= n
+	if n > 0 {
 		k.Save()
 	}
 	return n
@@ -64,7 +66,8 @@ func (k Set) Pop(n int64) [][]byte {
 	for _, name := range names {
 		k.w.remove(k.element(name))
 	}
-	if k.count -= int64(len(names)); len(names) > 0 {
+	k.count -= int64(len(names))
+	if len(names) > 0 {
 		k.Save()
 	}
 	return names

@@ -53,7 +53,8 @@ func (k Sorted) SetScore(name []byte, score, was float64, exist bool) {
 	}
 	place := k.place(score, name)
 	k.countPlace(place, 1)
-	if k.added++; exist {
+	k.added++
+	if exist {
 		k.removePlace(was, name)
 	} else {
 		k.count++
@@ -91,7 +92,8 @@ func (k Sorted) Remove(all []Scored) {
 		k.w.remove(k.element(m.Name))
 		k.removePlace(m.Score, m.Name)
 	}
-	if k.count -= int64(len(all)); len(all) > 0 {
+	k.count -= int64(len(all))
+	if len(all) > 0 {
 		if k.count == 0 && k.mustExtend { // a queue that is often empty
 			k.extend()
 		}
@@ -239,7 +241,8 @@ func (k Sorted) countRecords(lower, upper []byte, expect int64) (n int64) {
 func (k Sorted) Covers(lower, upper Bound) bool {
 	all := k.generationElements()
 	if bytes.Compare(lower, all.lower) < 0 {
-		if all = k.scoreRange(); k.low == nil {
+		all = k.scoreRange()
+		if k.low == nil {
 			all = keyRange{k.place(math.Inf(-1), nil), engine.AppendNext(nil, k.place(math.Inf(1), nil))}
 		}
 	}
@@ -284,7 +287,8 @@ func (k Sorted) Between(lower, upper Bound, visit func(m Scored) bool) {
 // Rank returns the number of members before a member with its score, or after it with reverse.
 func (k Sorted) Rank(name []byte, score float64, reverse bool) int64 {
 	lower, upper := k.AllScores()
-	if place := k.place(score, name); reverse {
+	place := k.place(score, name)
+	if reverse {
 		lower = successor(place)
 	} else {
 		upper = place

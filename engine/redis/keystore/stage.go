@@ -102,7 +102,8 @@ func (k *Key) stagePiece(p *Piece, exists bool) error {
 		return ErrInterrupted
 	}
 	next := &Key{w: k.w, name: k.name, hash: k.hash, prefix: k.prefix, head: parseHead(s.head), expire: k.w.lasting(), staging: true}
-	if next.unwritten = next.size; next.kind != stagedKind(p) || next.generation <= k.storedGeneration() {
+	next.unwritten = next.size
+	if next.kind != stagedKind(p) || next.generation <= k.storedGeneration() {
 		return ErrInterrupted
 	}
 	next.addItems(p.Items)
@@ -113,11 +114,13 @@ func (k *Key) stagePiece(p *Piece, exists bool) error {
 	case p.Keep && exists:
 		s.outcome, err = stageSkipped, ErrExists
 	default:
-		if s.outcome = stageWritten; k.replaceWith(next, p) {
+		s.outcome = stageWritten
+		if k.replaceWith(next, p) {
 			s.head = nil
 		}
 	}
-	if k.storeStage(&s); p.Last {
+	k.storeStage(&s)
+	if p.Last {
 		k.schedule(k.w.Now())
 	}
 	return err

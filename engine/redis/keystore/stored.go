@@ -211,7 +211,8 @@ func (w *Tx) walk(p part, visit func(key, value []byte) bool) {
 		case more && s.bytes > maxLoopBytes:
 			s.LeaveLoop()
 		}
-		if s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit); s.Stopped() {
+		s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit)
+		if s.Stopped() {
 			return
 		}
 		for c := rows.Cursor(); c.Next(); {

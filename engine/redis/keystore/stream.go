@@ -91,7 +91,8 @@ func (e Entry) Fields() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var field []byte
 		for in := readingCodec(e.fields); len(in.b) > 0; {
-			if in.bytes(&field); !yield(field) {
+			in.bytes(&field)
+			if !yield(field) {
 				return
 			}
 		}

@@ -46,7 +46,8 @@ func (c *streamCodec) ids(all ...*StreamID) {
 
 func (c *streamCodec) bytes(v *[]byte) {
 	n := uint64(len(*v))
-	if c.uint(&n); !c.reading {
+	c.uint(&n)
+	if !c.reading {
 		c.b = append(c.b, *v...)
 		return
 	}

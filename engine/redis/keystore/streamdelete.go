@@ -83,7 +83,8 @@ func (d *Deletion) Save() int64 {
 // trimWithReferences is Trim for DeleteReferences and OnlyAcknowledged. As in Redis it is exact,
 // apart from the limit.
 func (s *Stream) trimWithReferences(r TrimRule) {
-	if r.Approximate = false; r.Limit > 0 {
+	r.Approximate = false
+	if r.Limit > 0 {
 		r.least, r.Limit = s.Length-r.Limit, 0
 	}
 	groups := s.AllGroups()
@@ -95,7 +96,8 @@ func (s *Stream) trimWithReferences(r TrimRule) {
 	start := r
 	for _, g := range groups {
 		r.keepAfter(g.Last)
-		if start.keepAfter(g.Last); g.PendingList.Count > 0 {
+		start.keepAfter(g.Last)
+		if g.PendingList.Count > 0 {
 			start.keepAfter(g.PendingList.First.Previous())
 		}
 	}

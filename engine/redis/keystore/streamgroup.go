@@ -168,7 +168,8 @@ func (g *Group) Deliver(id StreamID, to *Consumer, now int64) *Pending {
 func (g *Group) Save() {
 	g.savePendings()
 	for _, m := range g.changedConsumers {
-		if raw := g.memberKey(streamMarkConsumer, m.Name); m.gone {
+		raw := g.memberKey(streamMarkConsumer, m.Name)
+		if m.gone {
 			g.s.k.w.remove(raw)
 		} else {
 			g.s.put(raw, encodeStreamRecord(m.code))

@@ -189,7 +189,8 @@ func (c *pendingCursor) next() {
 			c.ahead = g.readAhead(c.at.next[in], list.Last)
 		}
 	}
-	if c.at = g.following(c.at, in); !g.s.k.w.search(0) {
+	c.at = g.following(c.at, in)
+	if !g.s.k.w.search(0) {
 		c.at = nil
 	}
 }
@@ -213,8 +214,10 @@ func (g *Group) readAhead(from, to StreamID) (last StreamID) {
 	g.s.k.w.eachOf(r, func(raw []byte, v engine.Value) bool {
 		last = streamIDOf(raw)
 		loaded = append(loaded, Pending{ID: last})
-		if p := &loaded[len(loaded)-1]; g.pendings[last] == nil {
-			if p.code(readingCodec(v.User)); !bytes.Equal(p.Consumer, consumer) {
+		p := &loaded[len(loaded)-1]
+		if g.pendings[last] == nil {
+			p.code(readingCodec(v.User))
+			if !bytes.Equal(p.Consumer, consumer) {
 				consumer = bytes.Clone(p.Consumer)
 			}
 			p.Consumer, g.pendings[last] = consumer, p
@@ -302,7 +305,8 @@ func (g *Group) Acknowledge(p *Pending) {
 
 func (g *Group) savePendings() {
 	for _, p := range g.changedPendings {
-		if p.changed = false; p.gone {
+		p.changed = false
+		if p.gone {
 			g.s.k.w.remove(g.pendingKey(p.ID))
 		} else {
 			g.s.put(g.pendingKey(p.ID), encodeStreamRecord(p.code))

@@ -105,7 +105,8 @@ func (s *Stream) trimNodes(r *TrimRule) StreamID {
 	if count == 0 {
 		return s.First
 	}
-	if end := successor(s.entryKey(last)); nodes > maxNodesDeleted {
+	end := successor(s.entryKey(last))
+	if nodes > maxNodesDeleted {
 		s.k.trimmed = s.k.sortKey(end)
 		s.k.reclaimLater()
 	} else {

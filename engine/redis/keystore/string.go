@@ -76,7 +76,8 @@ func (k Str) Slice(from, to int64) []byte {
 	if to-from > MaxString {
 		k.w.Stop(ErrStringTooLong)
 	}
-	if k.w.reserve(int(to - from)); k.w.Stopped() {
+	k.w.reserve(int(to - from))
+	if k.w.Stopped() {
 		return nil
 	}
 	value := k.w.buffer(int(to - from))[:to-from]

@@ -319,7 +319,8 @@ func (w *Tx) Flush(b *engine.BatchBuilder) {
 		if m.stamped {
 			binary.BigEndian.PutUint64(m.value, uint64(at))
 		}
-		switch timetag := engine.Timetag(at, w.Env.ClusterID, false); {
+		timetag := engine.Timetag(at, w.Env.ClusterID, false)
+		switch {
 		case m.filtered:
 			m.flushFiltered(b)
 		case !m.gone:

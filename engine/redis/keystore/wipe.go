@@ -49,7 +49,8 @@ func (w *Tx) wipeRange(cursor []byte) (from, end []byte) {
 	from = []byte{0, 0} // after the empty raw key, which empty writes use
 	for _, r := range [...]keyRange{{dueEnd, []byte{0xff, 0xff}}, {from, dueFrom(0)}} {
 		w.walk(part{lower: r.lower, upper: r.upper, reverse: true, keysOnly: true, expect: 1}, func(raw, _ []byte) bool {
-			if end = successor(raw); KeyPrefix(raw) != nil {
+			end = successor(raw)
+			if KeyPrefix(raw) != nil {
 				end = engine.AppendNext(nil, KeyPrefix(raw)) // with the records that its key gains
 			}
 			return false
@@ -84,7 +85,8 @@ func (s *wipeStep) visit(raw, value []byte) (seek []byte) {
 		factor = 4
 	}
 	if s.visits++; w.Writes() >= factor*wipeWrites || w.size >= factor*MaxScanBytes || s.visits > factor*wipeVisits {
-		if s.full = true; same { // the key still exists
+		s.full = true
+		if same { // the key still exists
 			w.noteModified(bytes.Clone(KeyOf(raw)))
 		}
 		return bytes.Clone(raw)
@@ -138,7 +140,8 @@ func (s *wipeStep) begin(raw []byte, v engine.Value) {
 	if v, exist := w.get(stage); exist {
 		s.staged = engine.AnchorsRedisKey(stage, v.User)
 	}
-	switch k.openHead(); {
+	k.openHead()
+	switch {
 	case k.kind == KindForeign:
 		return
 	case k.kind == KindNone && k.hasHead && !k.dropped:

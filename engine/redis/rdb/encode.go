@@ -175,7 +175,8 @@ func (e *Encoder) Value() (*Value, error) {
 	case keystore.KindSorted:
 		v.of = typeSortedText
 	case keystore.KindHash:
-		if v.of = typeHash; e.expiring > 0 {
+		v.of = typeHash
+		if e.expiring > 0 {
 			v.of, v.Version, v.head = typeHashExpiring, Redis74, appendInt64(nil, e.earliest)
 			v.size += int64(e.count) + 8*e.expiring
 		}

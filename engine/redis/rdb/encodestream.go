@@ -173,13 +173,15 @@ func (s *streamEncoder) finish(v *Value, newest Version) {
 }
 
 func (g *groupEncoder) appendTo(b []byte, of byte) []byte {
-	if b = appendID(appendText(b, g.Name), g.Last); of >= typeStream2 {
+	b = appendID(appendText(b, g.Name), g.Last)
+	if of >= typeStream2 {
 		b = appendLength(b, uint64(g.Read))
 	}
 	b = append(appendLength(b, g.pendingCount), g.pending...)
 	b = appendLength(b, uint64(len(g.consumers)))
 	for _, c := range g.consumers {
-		if b = appendInt64(appendText(b, c.name), c.seen); of >= typeStream3 {
+		b = appendInt64(appendText(b, c.name), c.seen)
+		if of >= typeStream3 {
 			b = appendInt64(b, c.active)
 		}
 		b = append(appendLength(b, uint64(len(c.pending)/rawIDSize)), c.pending...)
@@ -240,7 +242,8 @@ func (p *listpackBuilder) endElement(start int) {
 	size := len(p.b) - start
 	n := (bits.Len(uint(size)) + 6) / 7
 	if n > 1 && size == 1<<(7*n)-1 {
-		if p.disputed = true; p.padded {
+		p.disputed = true
+		if p.padded {
 			n++
 		}
 	}

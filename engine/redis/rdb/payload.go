@@ -68,7 +68,8 @@ func DecodePayload(payload []byte) (*keystore.Piece, error) {
 			return nil
 		},
 	}
-	if r.payload(Piece{}); r.large {
+	r.payload(Piece{})
+	if r.large {
 		return nil, ErrTooLarge
 	} else if r.err != nil {
 		return nil, r.err
@@ -158,7 +159,8 @@ func streamInconsistency(items []keystore.Item) string {
 				return "counters that contradict its entries"
 			}
 		case keystore.GroupPart:
-			if consumers, pending = (nameSet{}), (keystore.StreamID{}); !groups.add(p.Name) || p.Read < keystore.UnknownCount {
+			consumers, pending = (nameSet{}), (keystore.StreamID{})
+			if !groups.add(p.Name) || p.Read < keystore.UnknownCount {
 				return "a group that is repeated or has a negative counter"
 			}
 		case keystore.ConsumerPart:

@@ -186,7 +186,8 @@ func (r *reader) textUpTo(most uint64) (text []byte, read bool) {
 	if !r.reserve(size) {
 		return nil, true
 	}
-	if text = r.fill(make([]byte, n)); form && r.err == nil {
+	text = r.fill(make([]byte, n))
+	if form && r.err == nil {
 		return r.inflate(text, int(size)), true
 	}
 	return text, true

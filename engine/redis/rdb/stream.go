@@ -119,7 +119,8 @@ func (r *reader) streamGroup(of byte) {
 	})
 	r.each(func() {
 		c := keystore.ConsumerPart{Group: g.Name, Name: r.text(), Seen: r.int64()}
-		if c.Active = c.Seen; of >= typeStream3 {
+		c.Active = c.Seen
+		if of >= typeStream3 {
 			c.Active = r.int64()
 		}
 		r.add(keystore.Item{Stream: c})

@@ -86,13 +86,15 @@ func (d *jsonDecoder) parse() lua.LValue {
 		} else {
 			d.parseMember()
 		}
-		if d.scan(); d.kind == end {
+		d.scan()
+		if d.kind == end {
 			break
 		}
 		d.expect(tokenComma, separator)
 		d.scan()
 	}
-	if d.depth--; end == tokenObjectEnd {
+	d.depth--
+	if end == tokenObjectEnd {
 		return d.records.end(d.m, first)
 	}
 	return t
@@ -120,7 +122,8 @@ func (d *jsonDecoder) scan() {
 	case jsonPunctuation[rest[0]] != "":
 		d.kind, d.at = jsonPunctuation[rest[0]], d.at+1
 	case rest[0] == '"':
-		if d.kind = d.scanString(); d.value == nil {
+		d.kind = d.scanString()
+		if d.value == nil {
 			d.start = d.at
 		}
 	case strings.HasPrefix(rest, "true"):
@@ -167,11 +170,13 @@ func (d *jsonDecoder) scanString() (kind string) {
 		if n < 0 {
 			n = len(rest)
 		}
-		if d.at += n; n == len(rest) || rest[n] == 0 {
+		d.at += n
+		if n == len(rest) || rest[n] == 0 {
 			return "unexpected end of string"
 		}
 		if rest[n] == '"' {
-			if d.at++; buf == nil {
+			d.at++
+			if buf == nil {
 				d.value = d.m.substring(rest[:n])
 			} else {
 				d.value = d.m.stringOf(d.m.extend(buf, rest[:n]))

@@ -147,7 +147,8 @@ func (m *machine) unpackMsgpack(limit, offset int) int {
 	if all {
 		return count
 	}
-	if offset = len(input) - len(d.rest); d.rest == "" {
+	offset = len(input) - len(d.rest)
+	if d.rest == "" {
 		offset = -1
 	}
 	m.Replace(2, lua.LNumber(offset))

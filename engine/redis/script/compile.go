@@ -148,7 +148,8 @@ func (p *Program) readShebang(source string) (body string, err error) {
 			return "", replyError("Unknown lua shebang option: " + option)
 		}
 		for flag := range strings.SplitSeq(flags, ",") {
-			if p.Flags |= flagNamed(flag); flag != "" && flagNamed(flag) == 0 {
+			p.Flags |= flagNamed(flag)
+			if flag != "" && flagNamed(flag) == 0 {
 				return "", replyError("Unexpected flag in script shebang: " + flag)
 			}
 		}

@@ -90,7 +90,8 @@ func TestGeneratedProgramsAgreeWithRedis(t *testing.T) {
 			t.Errorf("program %d:\n%s\n got %q\nwant %q", seed, strings.Join(lines, "\n"), got, want)
 		}
 	}
-	if t.Logf("%d programs failed on both sides", errors); errors > *programCount/20 {
+	t.Logf("%d programs failed on both sides", errors)
+	if errors > *programCount/20 {
 		t.Error("too many programs fail on both sides, which proves little")
 	}
 }
@@ -116,7 +117,8 @@ func TestPowersAndLogarithmsAgreeWithRedis(t *testing.T) {
 				neighbors++
 			}
 		}
-		if t.Logf("%s: %d of %d results differ in the last bit", call, neighbors, count); neighbors > count/200 {
+		t.Logf("%s: %d of %d results differ in the last bit", call, neighbors, count)
+		if neighbors > count/200 {
 			t.Fail()
 		}
 	}
@@ -140,7 +142,8 @@ func TestNumericArgumentsAgreeWithRedis(t *testing.T) {
 			longer++
 		}
 	}
-	if t.Logf("%d of %d texts differ", longer, len(got)); longer > len(got)/50 {
+	t.Logf("%d of %d texts differ", longer, len(got))
+	if longer > len(got)/50 {
 		t.Fail()
 	}
 }

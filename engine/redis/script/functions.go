@@ -154,7 +154,8 @@ func registerFunction(m *machine) int {
 	default:
 		f = m.describedFunction(t)
 	}
-	if m.work(len(f.Name)); !isName(f.Name) {
+	m.work(len(f.Name))
+	if !isName(f.Name) {
 		m.raise("ERR " + invalidName)
 	} else if m.registry.names[f.Name] {
 		m.raise("ERR Function already exists in the library")
@@ -192,7 +193,8 @@ func (m *machine) describedFunction(t *lua.LTable) (f Function) {
 		case "description":
 			f.Description = new(m.textArgument(v, "description argument given"))
 		case "callback":
-			if f.callback = v; v.Type() != lua.LTFunction {
+			f.callback = v
+			if v.Type() != lua.LTFunction {
 				m.raise("ERR callback argument given to redis.register_function must be a function")
 			}
 		case "flags":

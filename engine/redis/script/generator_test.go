@@ -128,7 +128,8 @@ func (g *generator) expand(s scope, template string) string {
 	var text strings.Builder
 	for {
 		before, after, found := strings.Cut(template, "$")
-		if text.WriteString(before); !found {
+		text.WriteString(before)
+		if !found {
 			return text.String()
 		}
 		text.WriteString(g.placeholder(s, after[0]))

@@ -203,7 +203,8 @@ func shallowSize(v lua.LValue) int {
 		return stringBytes + len(v)
 	case *lua.LTable:
 		size := tableBytes + len(arrayPart(v))*slotBytes
-		if keys := len(hashKeys(v)); hasShape(v) {
+		keys := len(hashKeys(v))
+		if hasShape(v) {
 			size += shapedBytes + keys*fieldBytes
 		} else if keys > 0 {
 			size += hashBytes + keys*entryBytes

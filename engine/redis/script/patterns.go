@@ -353,7 +353,8 @@ func gsub(m *machine) int {
 			buf = x.replace(m.extend(buf, subject[copied:at]), m.Get(3), at, end)
 			count, copied = count+1, end
 		}
-		if at = max(end, at+1); anchored {
+		at = max(end, at+1)
+		if anchored {
 			break
 		}
 	}
@@ -389,7 +390,8 @@ func (x *matcher) replace(buf []byte, with lua.LValue, start, end int) []byte {
 func (x *matcher) expand(buf []byte, template string, start, end int) []byte {
 	for {
 		text, rest, found := strings.Cut(template, "%")
-		if buf = x.m.extend(buf, text); !found {
+		buf = x.m.extend(buf, text)
+		if !found {
 			return buf
 		}
 		switch {

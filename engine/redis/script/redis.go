@@ -161,7 +161,8 @@ func setResp(m *machine) int {
 
 // setRepl checks its argument. All writes are replicated regardless.
 func setRepl(m *machine) int {
-	if flags, _ := asNumber(m.Get(1)); m.GetTop() != 1 {
+	flags, _ := asNumber(m.Get(1))
+	if m.GetTop() != 1 {
 		m.raise("ERR redis.set_repl() requires one argument.")
 	} else if flags < 0 || flags > replicateAll {
 		m.raise("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")

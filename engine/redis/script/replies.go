@@ -47,7 +47,8 @@ func (m *machine) readReply(reply []byte) (v lua.LValue, rest []byte) {
 	}
 	for range n {
 		var key lua.LValue
-		if key, rest = m.readReply(rest); tag == "map" {
+		key, rest = m.readReply(rest)
+		if tag == "map" {
 			v, rest = m.readReply(rest)
 		} else {
 			v = lua.LTrue
@@ -120,7 +121,8 @@ func writeVerbatim(w *resp.Writer, t *lua.LTable) bool {
 	if !hasFormat || !hasText {
 		return false
 	}
-	if w.Verbatim(string(text)); w.V3 {
+	w.Verbatim(string(text))
+	if w.V3 {
 		copy(w.B[len(w.B)-len(text)-len("txt:\r\n"):][:3], format[:min(len(format), 3)]+"   ")
 	}
 	return true
@@ -152,7 +154,8 @@ func (m *machine) writeCollection(w *resp.Writer, t *lua.LTable, start, depth in
 		w.Set(count)
 	}
 	for key, v := range m.entries(entries) {
-		if m.writeReply(w, key, start, depth); isMap {
+		m.writeReply(w, key, start, depth)
+		if isMap {
 			m.writeReply(w, v, start, depth)
 		}
 	}

@@ -300,7 +300,8 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 		s.Init, s.Limit, s.Step = r.forValue(s.Init, "initial value"), r.forValue(s.Limit, "limit"), r.forValue(s.Step, "step")
 		s.Stmts = r.loopBody(s, s.Stmts)
 	case *ast.GenericForStmt:
-		if r.list(s.Exprs); len(s.Exprs) > 1 || !multiple(s.Exprs[0]) { // it would not be padded to three
+		r.list(s.Exprs)
+		if len(s.Exprs) > 1 || !multiple(s.Exprs[0]) { // it would not be padded to three
 			all := operate(s, "values", s.Exprs...)
 			all.AdjustRet = false
 			s.Exprs = []ast.Expr{all}

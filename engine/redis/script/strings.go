@@ -98,7 +98,8 @@ func stringFormat(m *machine) int {
 	rest := m.checkString(1)
 	for arg := 2; ; {
 		text, after, found := strings.Cut(rest, "%")
-		if buf = m.extend(buf, text); !found {
+		buf = m.extend(buf, text)
+		if !found {
 			return m.result(m.stringOf(buf))
 		}
 		if strings.HasPrefix(after, "%") {
@@ -152,7 +153,8 @@ func (m *machine) formatArgument(d directive, arg int) string {
 		}
 		return d.printf('d', n)
 	case 'u', 'o', 'x', 'X':
-		if d.flags = withoutSigns.Replace(d.flags); d.verb == 'u' {
+		d.flags = withoutSigns.Replace(d.flags)
+		if d.verb == 'u' {
 			d.verb = 'd'
 		}
 		return d.printf(d.verb, truncateUnsigned(m.checkNumber(arg)))

@@ -120,11 +120,13 @@ func structPack(m *machine) int {
 	var buf []byte
 	for f, arg := m.structFormat(), 1; f.next(); {
 		m.reserve(len(buf))
-		if buf = append(buf, make([]byte, f.padding(len(buf)))...); f.kind == 'x' {
+		buf = append(buf, make([]byte, f.padding(len(buf)))...)
+		if f.kind == 'x' {
 			buf = append(buf, 0)
 			continue
 		}
-		switch arg++; f.kind {
+		arg++
+		switch f.kind {
 		case 'f':
 			buf = appendInteger(buf, uint64(math.Float32bits(float32(m.checkNumber(arg)))), f.size, f.bigEndian)
 		case 'd':
@@ -156,7 +158,8 @@ func structUnpack(m *machine) int {
 		if m.GetTop()-top >= maxResults {
 			m.fail("stack overflow (too many results)")
 		}
-		if at += f.padding(at); f.kind == 'c' && f.size == 0 { // the previous value is the length
+		at += f.padding(at)
+		if f.kind == 'c' && f.size == 0 { // the previous value is the length
 			length, ok := asNumber(m.Get(-1))
 			if !ok || m.GetTop() == top {
 				m.fail("format 'c0' needs a previous size")
@@ -167,7 +170,8 @@ func structUnpack(m *machine) int {
 		if at+f.size > len(data) {
 			m.badArgument(2, "data string too short")
 		}
-		switch field := data[at : at+f.size]; f.kind {
+		field := data[at : at+f.size]
+		switch f.kind {
 		case 'x':
 		case 'c':
 			m.Push(m.substring(field))

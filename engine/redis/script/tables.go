@@ -214,7 +214,8 @@ func tableConcat(m *machine) int {
 		if !ok {
 			m.fail("invalid value (%s) at index %d in table for 'concat'", element(t, i).Type(), i)
 		}
-		if buf = m.extend(buf, s); i < last {
+		buf = m.extend(buf, s)
+		if i < last {
 			buf = m.extend(buf, separator)
 		}
 	}
@@ -224,7 +225,8 @@ func tableConcat(m *machine) int {
 func tableInsert(m *machine) int {
 	t := m.checkTable(1)
 	m.checkWritable(t)
-	switch end := t.Len() + 1; m.GetTop() {
+	end := t.Len() + 1
+	switch m.GetTop() {
 	case 2:
 		m.setElement(t, end, m.Get(2))
 	case 3:

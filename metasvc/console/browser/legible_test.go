@@ -23,7 +23,8 @@ func (p *tab) hover(selector string) {
 	// A live update may move the element, so each attempt aims again.
 	err := testenv.Poll(testenv.Timeout, func() error {
 		at := eval[[2]float64](p, "((e) => { e.scrollIntoView(); const r = e.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]; })("+element+")")
-		if p.do(chromedp.MouseEvent(input.MouseMoved, at[0], at[1])); !eval[bool](p, element+".matches(':hover')") {
+		p.do(chromedp.MouseEvent(input.MouseMoved, at[0], at[1]))
+		if !eval[bool](p, element+".matches(':hover')") {
 			return errors.New("the pointer is not on " + selector)
 		}
 		return nil

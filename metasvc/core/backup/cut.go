@@ -230,7 +230,8 @@ func (c *Controller) CutPublished(now control.Now, do *PublishCut, e control.Tas
 		return
 	}
 	t := run.cuts[do.App]
-	switch t.task = 0; {
+	t.task = 0
+	switch {
 	case e.Err == proto.ErrOK:
 		t.phase, t.waiting = cutPublished, ""
 	case do.Cut == 0: // the table has yet to be cut

@@ -56,7 +56,8 @@ func (c *Controller) watchArchives(now control.Now, out *control.Effects) {
 		if i == 0 {
 			sum = Archived{}
 		}
-		if c.addPartition(&sum, a, i); int(i) == len(a.Partitions)-1 {
+		c.addPartition(&sum, a, i)
+		if int(i) == len(a.Partitions)-1 {
 			current[a.Info.AppID] = c.cover(now, a, sum)
 			c.closeGap(now, a, current[a.Info.AppID], out)
 		}

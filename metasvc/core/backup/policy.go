@@ -135,7 +135,8 @@ func (c *Controller) ModifyPolicy(_ control.Now, r *proto.ModifyBackupPolicyRequ
 		p.Interval, hint = *s, checkInterval(*s)
 	}
 	if n := r.BackupHistoryCountToKeep; n != nil && hint == "" {
-		if p.Keep = *n; *n <= 0 {
+		p.Keep = *n
+		if *n <= 0 {
 			hint = fmt.Sprintf("invalid backup_history_count_to_keep: %d", *n)
 		}
 	}

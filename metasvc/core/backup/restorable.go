@@ -140,7 +140,8 @@ func (c *Controller) addPartition(all *Archived, a *state.App, i int32) {
 		all.silent++
 		return
 	}
-	if all.begun = max(all.begun, s.Begun/1000); s.AfterGap {
+	all.begun = max(all.begun, s.Begun/1000)
+	if s.AfterGap {
 		all.resumed = max(all.resumed, s.Begun/1000)
 	}
 	if s.Until == 0 {

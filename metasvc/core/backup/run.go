@@ -286,7 +286,8 @@ func (c *Controller) sendCancel(m control.Server, g proto.GPID, id int64, out *c
 
 // RecordBackup records a server's progress with a backup and with its archives.
 func (c *Controller) RecordBackup(now control.Now, m control.Server, msg *proto.BackupState, out *control.Effects) {
-	if c.archiveNews(m, msg.Archives); msg.BackupID == 0 {
+	c.archiveNews(m, msg.Archives)
+	if msg.BackupID == 0 {
 		return
 	}
 	run := c.backupRunOf(msg.BackupID)
@@ -298,7 +299,8 @@ func (c *Controller) RecordBackup(now control.Now, m control.Server, msg *proto.
 		return
 	}
 	p := run.part(msg.GPID)
-	switch t := run.cuts[msg.GPID.App]; {
+	t := run.cuts[msg.GPID.App]
+	switch {
 	case msg.Cut != p.cut:
 	case run.cuts != nil && msg.Cut == 0 && msg.Step == proto.BackupDone: // ordered before finalizing
 	case p.node == m.ID && !p.final():

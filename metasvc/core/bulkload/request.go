@@ -173,7 +173,8 @@ func (c *Controller) QueryLoad(r *proto.QueryBulkLoadRequest) (*proto.QueryBulkL
 	resp := &proto.QueryBulkLoadResponse{AppName: r.AppName, AppStatus: status, MaxReplicaCount: a.Info.MaxReplicaCount, IsBulkLoading: &loading}
 	if !loading {
 		hint := fmt.Sprintf("app(%s) is not during bulk load, return last time result", r.AppName)
-		if resp.HintMsg = &hint; a.Load != nil {
+		resp.HintMsg = &hint
+		if a.Load != nil {
 			resp.Err = a.Load.Err
 			if a.Load.Reason != "" && resp.Err != proto.ErrOK {
 				hint += ": " + a.Load.Reason

@@ -126,7 +126,8 @@ func (c *Controller) Record(m control.Server, msg *proto.LoadState) {
 		return // the load has ended, or a new leader has not visited it yet
 	}
 	if r := run.members[loadMember{msg.GPID.Part, m.ID}]; r != nil && r.link == m.Link {
-		if r.state = *msg; msg.Step == proto.LoadFailed {
+		r.state = *msg
+		if msg.Step == proto.LoadFailed {
 			r.failure = msg
 		}
 	}
@@ -150,7 +151,8 @@ func (c *Controller) overLoad(a *state.App, each control.Visitor) *control.Sweep
 
 // reach notes whether all members are at a step.
 func (r *loadRun) reach(step proto.LoadStep, all bool) {
-	if r.reached = 0; all {
+	r.reached = 0
+	if all {
 		r.reached = step
 	}
 }
@@ -205,11 +207,13 @@ func (c *Controller) FetchFiles(_ control.Now, j *state.Job, _ *control.Effects)
 				wait(why)
 			}
 		})
-		if delete(run.whole, part); whole {
+		delete(run.whole, part)
+		if whole {
 			run.whole[part] = p.Ballot
 		}
 	}), func(control.Now, *control.Effects) control.StepState {
-		if run.since = since; working {
+		run.since = since
+		if working {
 			st.Waiting = ""
 		}
 		run.reach(proto.LoadReady, st.Left == 0 && st.Failed == "")
@@ -252,7 +256,8 @@ func (c *Controller) WriteRecords(_ control.Now, j *state.Job, _ *control.Effect
 			}
 		})
 		foreign += w.foreign
-		if run.writers[part] = w; !w.done {
+		run.writers[part] = w
+		if !w.done {
 			st.Left++
 		}
 	}), func(control.Now, *control.Effects) control.StepState {
@@ -309,7 +314,8 @@ func (c *Controller) HoldLoad(j *state.Job) *control.Sweep {
 	given := control.Orders{}
 	return c.overLoad(a, func(now control.Now, a *state.App, part int32, out *control.Effects) {
 		c.orderAll(now, a, part, proto.LoadHold, proto.LoadHeld, given, out)
-		if all = all && c.partAt(a, part, proto.LoadHeld); int(part) == len(a.Partitions)-1 {
+		all = all && c.partAt(a, part, proto.LoadHeld)
+		if int(part) == len(a.Partitions)-1 {
 			c.loadOf(a).reach(proto.LoadHeld, all)
 		}
 	})

@@ -44,7 +44,8 @@ func TestLeasesAndCopiesLastWhileTheyAreRenewed(t *testing.T) {
 	pass := func(d time.Duration, blocked bool) {
 		t.Helper()
 		now.Mono += int64(d)
-		if p.EndLapsedLeases(now, nil); (l.st.App(1).Block().Lease != 0) != blocked {
+		p.EndLapsedLeases(now, nil)
+		if (l.st.App(1).Block().Lease != 0) != blocked {
 			t.Fatalf("the block is %v", l.st.App(1).Block())
 		}
 	}

@@ -45,7 +45,8 @@ func (c *Controller) AddDuplication(now control.Now, r *proto.DuplicationAddRequ
 		ID: int32(now.Unix), Status: proto.DupLog, Remote: r.RemoteClusterName, Created: now.UnixMilli(),
 		Table: r.AppName, Replicas: a.Info.MaxReplicaCount, Copy: r.IsDuplicatingCheckpoint == nil || *r.IsDuplicatingCheckpoint,
 	}
-	if d.Partitions = int32(len(a.Partitions)); a.Splitting {
+	d.Partitions = int32(len(a.Partitions))
+	if a.Splitting {
 		d.Partitions = a.Parents()
 	}
 	if d.Copy {

@@ -213,7 +213,8 @@ func (c *Controller) assessDuplications(t *assess.Table, app *state.App, part in
 		if s.Trouble == "" {
 			continue
 		}
-		if sum.Sent += s.Sent + s.Copied; sum.Trouble == "" {
+		sum.Sent += s.Sent + s.Copied
+		if sum.Trouble == "" {
 			sum.Trouble = fmt.Sprintf("partition %d: %s", part, s.Trouble)
 		}
 	}

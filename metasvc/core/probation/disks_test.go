@@ -43,11 +43,13 @@ func TestSlowDiskStaysOnProbationUntilItProvesFast(t *testing.T) {
 		r.expect(t, 2)
 	}
 	r.sync(FirstTerm-time.Second, 2, 2, 2)
-	if r.expect(t, 2); !r.verdicts[1].Probe {
+	r.expect(t, 2)
+	if !r.verdicts[1].Probe {
 		t.Error("a server on probation is not asked to probe its disk")
 	}
 	r.sync(6*time.Second, 2, 2, 2)
-	if r.expect(t); r.verdicts != [3]*proto.DiskVerdict{} {
+	r.expect(t)
+	if r.verdicts != [3]*proto.DiskVerdict{} {
 		t.Errorf("verdicts %+v, want none", r.verdicts)
 	}
 }
@@ -55,7 +57,8 @@ func TestSlowDiskStaysOnProbationUntilItProvesFast(t *testing.T) {
 func TestIdleServersAreAskedToProbeBeforeAVerdict(t *testing.T) {
 	r := &diskRig{rig: newRig(3)}
 	r.sync(10*time.Second, 0, 300, 0)
-	if r.expect(t); slices.Contains(r.verdicts[:], nil) {
+	r.expect(t)
+	if slices.Contains(r.verdicts[:], nil) {
 		t.Errorf("verdicts %+v, want requests for probes", r.verdicts)
 	}
 	r.sync(10*time.Second, 280, 300, 320)
@@ -81,7 +84,8 @@ func TestSlowDiskIsOnlyListedWhileProbationIsOff(t *testing.T) {
 	r := &diskRig{rig: newRig(3)}
 	r.disabled = true
 	r.sync(5*time.Second, 2, 300, 2)
-	if r.expect(t); len(r.Faults(int64(r.now))) != 1 {
+	r.expect(t)
+	if len(r.Faults(int64(r.now))) != 1 {
 		t.Error("the disk is not listed")
 	}
 }

@@ -189,7 +189,8 @@ func (t *Tracker) judgeServers(now int64, c Cluster) (changed []proto.NodeID) {
 	suspects := 0
 	for id, s := range t.servers {
 		inherited := s.inherited
-		if s.inherited = false; !inherited {
+		s.inherited = false
+		if !inherited {
 			t.examine(now, id, s, c)
 		}
 		if s.active && (!c.Enabled || s.served(now)) {
@@ -228,7 +229,8 @@ func (t *Tracker) examine(now int64, id proto.NodeID, s *server, c Cluster) {
 	}
 	kind, accusers := proto.LinkSlow, 0
 	for k, n := range counted {
-		if accusers += n; n > counted[kind] {
+		accusers += n
+		if n > counted[kind] {
 			kind = proto.LinkFaultKind(k)
 		}
 	}

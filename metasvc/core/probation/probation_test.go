@@ -82,7 +82,8 @@ func TestTermGrowsWithEachRelapseAndIsForgotten(t *testing.T) {
 	for _, seconds := range []time.Duration{10, 20, 40, 80, 160, 320, 600, 600} {
 		serve(seconds * time.Second)
 	}
-	if r.run(memory, sound); len(r.servers) > 0 || r.InForce() {
+	r.run(memory, sound)
+	if len(r.servers) > 0 || r.InForce() {
 		t.Errorf("%d records are left", len(r.servers))
 	}
 	serve(FirstTerm)
@@ -97,7 +98,8 @@ func TestOnlyAMinorityIsPutOnProbation(t *testing.T) {
 
 	r = newRig(5)
 	r.run(5*time.Second, func(int, int) proto.LinkFaultKind { return proto.LinkUnstable })
-	if r.expect(t); r.InForce() || len(r.Faults(int64(r.now))) != 5 {
+	r.expect(t)
+	if r.InForce() || len(r.Faults(int64(r.now))) != 5 {
 		t.Errorf("faults %+v", r.Faults(int64(r.now)))
 	}
 }
@@ -112,14 +114,17 @@ func TestLinkNeedsTheReportsOfBothEnds(t *testing.T) {
 			return 0
 		}
 	}
-	if r.run(5*time.Second, link(false)); r.InForce() {
+	r.run(5*time.Second, link(false))
+	if r.InForce() {
 		t.Fatal("a single report caused a probation")
 	}
 	r.run(5*time.Second, link(true))
-	if r.expect(t); !r.LinkOnProbation(id(3), id(1)) || r.LinkOnProbation(id(1), id(2)) {
+	r.expect(t)
+	if !r.LinkOnProbation(id(3), id(1)) || r.LinkOnProbation(id(1), id(2)) {
 		t.Fatalf("faults %+v", r.Faults(int64(r.now)))
 	}
-	if r.run(FirstTerm+time.Second, sound); r.InForce() {
+	r.run(FirstTerm+time.Second, sound)
+	if r.InForce() {
 		t.Error("the link was not readmitted")
 	}
 }
@@ -148,7 +153,8 @@ func TestRestartAndSwitchEndAProbation(t *testing.T) {
 	r.expect(t, 2)
 	r.disabled = true
 	r.run(time.Second, bad(proto.LinkSlow, 2))
-	if r.expect(t); len(r.Faults(int64(r.now))) != 1 {
+	r.expect(t)
+	if len(r.Faults(int64(r.now))) != 1 {
 		t.Error("the fault is not listed while probation is off")
 	}
 }

@@ -33,7 +33,8 @@ type record struct {
 }
 
 func (r *record) observe(now int64, kind proto.LinkFaultKind) {
-	if r.kind, r.disk, r.badAt = kind, false, now; r.suspectSince == 0 {
+	r.kind, r.disk, r.badAt = kind, false, now
+	if r.suspectSince == 0 {
 		r.suspectSince = now
 	}
 }

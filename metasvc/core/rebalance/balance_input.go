@@ -90,7 +90,8 @@ func (c *Controller) snapshotTables(pic *balanceInput) control.IncrementalTask {
 				return visited, true
 			}
 			n, whole := c.snapshotTable(pic, pic.tables[0], limit-visited)
-			if visited += max(n, 1); whole {
+			visited += max(n, 1)
+			if whole {
 				pic.tables = pic.tables[1:]
 			}
 		}

@@ -46,7 +46,8 @@ func (c *Controller) AutoSplit(now control.Now, out *control.Effects) {
 		if i == 0 {
 			s = sizes{splitEnded: c.splitEnded(now, a)}
 		}
-		if c.addSizes(&s, a, i); int(i) == len(a.Partitions)-1 && !a.Splitting {
+		c.addSizes(&s, a, i)
+		if int(i) == len(a.Partitions)-1 && !a.Splitting {
 			c.judgeSizes(now, a, &s, out)
 		}
 	}), nil, out)

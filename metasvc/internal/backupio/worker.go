@@ -459,7 +459,8 @@ func (e *Worker) view(store objstore.Store, provider string, b *backup.Backup, v
 	}
 	v.Status, v.Ended = "complete", b.Info.End
 	_, err := store.Stat(e.Ctx, b.MetaState())
-	if v.Cluster = err == nil; errors.Is(err, objstore.ErrNotFound) {
+	v.Cluster = err == nil
+	if errors.Is(err, objstore.ErrNotFound) {
 		return nil
 	}
 	return err

@@ -119,10 +119,12 @@ func TestBadLeaderHandsOverOnce(t *testing.T) {
 			for seed := range uint64(20) {
 				g := newGroup(3+2*int(seed%2), seed)
 				g.fault = c.fault
-				if g.run(c.within); len(g.moves) == 0 {
+				g.run(c.within)
+				if len(g.moves) == 0 {
 					t.Errorf("seed %d: no handover within %v", seed, c.within)
 				}
-				if g.run(2 * time.Minute); !slices.Equal(g.moves, []Reason{c.reason}) {
+				g.run(2 * time.Minute)
+				if !slices.Equal(g.moves, []Reason{c.reason}) {
 					t.Errorf("seed %d: handovers: %q", seed, g.moves)
 				}
 			}
@@ -151,7 +153,8 @@ func TestLeaderStays(t *testing.T) {
 			for seed := range uint64(4) {
 				g := newGroup(3+2*int(seed%2), seed)
 				g.fault = f
-				if g.run(5 * time.Minute); len(g.moves) > 0 {
+				g.run(5 * time.Minute)
+				if len(g.moves) > 0 {
 					t.Errorf("seed %d: handovers: %q", seed, g.moves)
 				}
 			}
@@ -175,7 +178,8 @@ func TestMemberOnProbationReplacesAWorseLeader(t *testing.T) {
 	g.probation = []string{"a"}
 	g.run(3 * time.Second)
 	g.servers = func(_ *group, id string) int { return map[string]int{"a": 5}[id] }
-	if g.run(time.Minute); !slices.Equal(g.moves[:2], []Reason{Probation, Reach}) {
+	g.run(time.Minute)
+	if !slices.Equal(g.moves[:2], []Reason{Probation, Reach}) {
 		t.Errorf("handovers: %q", g.moves)
 	}
 }

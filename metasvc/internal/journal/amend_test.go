@@ -102,7 +102,8 @@ func TestEntriesRepeatedWhileTheyAreStored(t *testing.T) {
 	}
 	for previous, want := range map[uint64]uint64{1: 1, 2: 0, 3: 3} {
 		q := raft.AppendEntriesRequest{PrevLogEntry: previous, PrevLogTerm: 2}
-		if j.amend(&q); q.PrevLogEntry != want {
+		j.amend(&q)
+		if q.PrevLogEntry != want {
 			t.Errorf("the previous entry %d became %d, want %d", previous, q.PrevLogEntry, want)
 		}
 	}

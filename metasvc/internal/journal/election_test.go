@@ -31,7 +31,8 @@ func TestPreVote(t *testing.T) {
 			var r raft.RequestPreVoteResponse
 			asked := 0
 			err := campaign.preVote("voter", &r, func() bool { return c.rival == "" }, func() error {
-				if asked++; c.rival != "" {
+				asked++
+				if c.rival != "" {
 					campaign.yield(c.rival)
 				}
 				r.Granted = asked > c.refusals

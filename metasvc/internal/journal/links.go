@@ -170,7 +170,8 @@ func (w *linkWatch) probe(l *probedLink, full bool) {
 		r := probeResult{link: l, full: full}
 		heard := w.j.timeProbe(l.ID)
 		r.err = w.j.transport.probe(l.Member, full, &q, &a)
-		if r.term, r.last = a.Term, a.LastLog; r.err == nil && json.Unmarshal(a.Addr, &r.answer) != nil {
+		r.term, r.last = a.Term, a.LastLog
+		if r.err == nil && json.Unmarshal(a.Addr, &r.answer) != nil {
 			r.answer = probeAnswer{} // the oldest releases send no JSON
 		}
 		if r.err == nil {
@@ -211,7 +212,8 @@ func (w *linkWatch) take(r *probeResult) {
 		l.small, l.opened = false, r.err == nil
 		return
 	}
-	if l.full, l.waited = false, 0; r.err != nil {
+	l.full, l.waited = false, 0
+	if r.err != nil {
 		l.worst = handover.Slow
 	}
 	if l.left > 0 && l.worst < handover.Slow {

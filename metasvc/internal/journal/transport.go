@@ -206,7 +206,8 @@ func (c *pooledConn) Read(b []byte) (int, error)  { return c.transfer(c.Conn.Rea
 func (c *pooledConn) Write(b []byte) (int, error) { return c.transfer(c.Conn.Write, b) }
 
 func (c *pooledConn) transfer(do func([]byte) (int, error), b []byte) (n int, err error) {
-	if err = net.ErrClosed; !c.dropped.Load() {
+	err = net.ErrClosed
+	if !c.dropped.Load() {
 		n, err = do(b)
 	}
 	if err != nil && c.dropped.Load() {

@@ -91,7 +91,8 @@ func (a *assessor) View() (*metaView, bool) {
 
 // enter locks the assessor and discards the observations of earlier terms.
 func (a *assessor) enter(term uint64) {
-	if a.mu.Lock(); term > a.term {
+	a.mu.Lock()
+	if term > a.term {
 		a.term, a.rules, a.members, a.health = term, assess.Assessor{}, nil, nil
 	}
 }

@@ -153,7 +153,8 @@ func (r *replyReader) next() (reply proto.Reply, err error) {
 		more := make([]byte, len(r.buf), max(need, 4096))
 		copy(more, r.buf)
 		got, err := r.from.Read(more[len(more):cap(more)])
-		if r.buf = more[:len(more)+got]; err != nil && got == 0 {
+		r.buf = more[:len(more)+got]
+		if err != nil && got == 0 {
 			return reply, err
 		}
 	}

@@ -86,7 +86,8 @@ func (f *fixture) redis(words ...string) {
 
 func (f *fixture) send(_ string, req *proto.Request) (_ []byte, err error) {
 	var read rrdb.Read
-	switch store := f.stores[req.GPID.Part]; req.Code {
+	store := f.stores[req.GPID.Part]
+	switch req.Code {
 	case proto.CodeClearScanner:
 		f.scans.Clear(req.Args)
 		return nil, nil
@@ -125,7 +126,8 @@ func (f *fixture) pages(pairs ...string) (rows []console.Record, value []byte) {
 		if len(page.Rows) > 2*pageRows || len(page.Next) > 5*maxLiteral || strings.Contains(page.Next, "&") || f.scans.Len() > 0 {
 			f.t.Fatalf("%d rows, %d open scans, cursor %.99q", len(page.Rows), f.scans.Len(), page.Next)
 		}
-		if rows = append(rows, page.Rows...); page.Value != nil {
+		rows = append(rows, page.Rows...)
+		if page.Value != nil {
 			part, err := proto.UnescapeText(page.Value.Text)
 			f.check(err)
 			value = append(value, part...)
@@ -276,7 +278,8 @@ func TestLongStringIsReadInPages(t *testing.T) {
 	}
 	f.redis("setbit", "k", "4294967295", "1")
 	page, err := f.read("as", "redis", "key", "k")
-	if f.check(err); page.Value.Size != 512<<20 || !strings.HasPrefix(page.Value.Text, "€uro") {
+	f.check(err)
+	if page.Value.Size != 512<<20 || !strings.HasPrefix(page.Value.Text, "€uro") {
 		t.Errorf("%d bytes: %.20q", page.Value.Size, page.Value.Text)
 	}
 }

@@ -49,7 +49,8 @@ func (r *reader) linked(b, target []byte) *console.Bytes {
 func (r *reader) showValue(value []byte) { r.showExcerpt(excerpt(value, r.number, chunkBytes)) }
 
 func (r *reader) showExcerpt(part *console.Bytes) {
-	if r.page.Value = part; part.To < part.Size {
+	r.page.Value = part
+	if part.To < part.Size {
 		r.continueAt(part.To, nil)
 	}
 }

@@ -66,7 +66,8 @@ type Controller struct {
 // Report takes the report of a server.
 func (c *Controller) Report(cl Cluster, from proto.NodeID, report *proto.IntegrityReport) {
 	c.init()
-	if c.damage[from] = report.Damaged; len(report.Damaged) == 0 {
+	c.damage[from] = report.Damaged
+	if len(report.Damaged) == 0 {
 		delete(c.damage, from)
 	}
 	for _, d := range report.Damaged {

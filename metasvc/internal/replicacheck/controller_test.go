@@ -151,7 +151,8 @@ func (w *world) run(job *Job) (text string) {
 		for _, carryOut := range orders {
 			carryOut()
 		}
-		if w.Tick(w); job != nil {
+		w.Tick(w)
+		if job != nil {
 			var done bool
 			if done, text = w.Check(w, proto.GPID{}, job); done {
 				text, _ = job.Summary()
@@ -202,7 +203,8 @@ func runScenarios() error {
 	for _, c := range scenarios {
 		w, job := newWorld(c.servers, c.records), new(Job)
 		servers := slices.Clone(w.servers)
-		if c.prepare(servers); c.noJob {
+		c.prepare(servers)
+		if c.noJob {
 			job = nil
 		}
 		text, rebuilt := w.run(job), ""

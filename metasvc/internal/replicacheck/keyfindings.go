@@ -34,7 +34,8 @@ type keyList struct {
 }
 
 func (l *keyList) add(k MalformedKey) {
-	if l.count++; len(l.first) < keysShown {
+	l.count++
+	if len(l.first) < keysShown {
 		l.first = append(l.first, k.describe(nameShown))
 	}
 }

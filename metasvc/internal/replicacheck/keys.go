@@ -148,7 +148,8 @@ func (r *KeyRound) Visit(now int64, p KeyPartition) {
 		r.job.tables[p.GPID.App] = t
 	}
 	at, server := t.parts[p.GPID.Part], r.scheduler.servers[p.Primary]
-	if r.All++; at.scanned && len(at.pending) == 0 {
+	r.All++
+	if at.scanned && len(at.pending) == 0 {
 		return
 	}
 	r.Left++

@@ -50,7 +50,8 @@ func (r *run) step(cl Cluster) {
 		r.dropCheck(cl)
 	}
 	action := integrity.Repair(r.group(&p))
-	if r.lost = ""; action.Step == integrity.Lost {
+	r.lost = ""
+	if action.Step == integrity.Lost {
 		r.lost = r.describeLoss(&p)
 	}
 	switch {
@@ -107,13 +108,15 @@ func (r *run) repair(cl Cluster, p *Partition, action integrity.Action) {
 	case integrity.Wait:
 		r.wait(cl, "a damaged replica is rebuilt when the other members are available")
 	case integrity.HandOver:
-		if r.wait(cl, "moving the primary away from a damaged replica"); r.due(cl) {
+		r.wait(cl, "moving the primary away from a damaged replica")
+		if r.due(cl) {
 			cl.HandOver(r.gpid, m.ID)
 		}
 	case integrity.Verify:
 		r.ask(cl, p.Members[:1], proto.IntegrityOrder{Task: proto.IntegrityVerify})
 	case integrity.Quarantine:
-		if r.wait(cl, "quarantining the replica on "+m.Name); !m.TakesOrders || !r.due(cl) {
+		r.wait(cl, "quarantining the replica on "+m.Name)
+		if !m.TakesOrders || !r.due(cl) {
 			return
 		}
 		if r.removing != m.ID && r.check != nil {

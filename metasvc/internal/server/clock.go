@@ -37,7 +37,8 @@ func (t *timekeeping) start() {
 // beacon takes the vote of a replica server. A server asks for the time before its Hello, so it
 // only has to be registered.
 func (t *timekeeping) beacon(b *proto.NodeBeacon) {
-	if t.echo = 0; b.Clock != nil {
+	t.echo = 0
+	if b.Clock != nil {
 		t.echo = b.Clock.Mono
 	}
 	if n := t.s.Core.State().Node(b.Node); n != nil {

@@ -116,7 +116,8 @@ func (s *Server) sendInPieces(token uint64, answer encodedBody) {
 				return
 			}
 			out := append(ses.Out(), piece...)
-			if c := ses.State.(*Conn); left == 0 {
+			c := ses.State.(*Conn)
+			if left == 0 {
 				out = append(out, *c.behind...)
 				c.behind = nil
 				ses.Release()

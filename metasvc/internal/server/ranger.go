@@ -106,7 +106,8 @@ func (r *rangerPoller) setProblem(problem string) {
 	if problem == r.Problem {
 		return
 	}
-	if r.Problem = problem; problem != "" {
+	r.Problem = problem
+	if problem != "" {
 		r.s.Log.Warn("cannot take over the policies of Ranger; the former ones stay in force", zap.String("reason", problem))
 	} else {
 		r.s.Log.Info("the policies of Ranger can be read again")
@@ -165,7 +166,8 @@ func (o *RangerOptions) fetch(ctx context.Context) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if from = a.Body; a.StatusCode != http.StatusOK {
+		from = a.Body
+		if a.StatusCode != http.StatusOK {
 			_ = from.Close() // the status says enough
 			return nil, fmt.Errorf("%s: %s", o.Source, a.Status)
 		}

@@ -70,7 +70,8 @@ func (s *Server) awaitRoutingTable(token uint64, q *proto.QueryCfgRequest, leade
 		o = &routingCacheEntry{}
 		s.openings[key] = o
 	}
-	if o.asked = append(o.asked, token); !o.making {
+	o.asked = append(o.asked, token)
+	if !o.making {
 		s.buildRoutingAnswer(key, o, q)
 	}
 }
@@ -120,7 +121,8 @@ func (v *Survey) routingTable(q *proto.QueryCfgRequest, leaderless bool) (encode
 	var cluster *proto.ClusterState
 	for more, entitled := true, false; more; {
 		if !v.Turn(func() {
-			if entitled = v.Leads; leaderless {
+			entitled = v.Leads
+			if leaderless {
 				entitled, age = v.Server.leaderless.since != 0, v.Server.leaderlessFor()
 			}
 			if p == nil {

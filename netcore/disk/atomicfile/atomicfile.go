@@ -40,7 +40,8 @@ func Replace[F File](fsys FS[F], name, tmp string, write func(F) error) error {
 	if err = write(f); err == nil {
 		err = f.Sync()
 	}
-	if closeErr := f.Close(); err == nil {
+	closeErr := f.Close()
+	if err == nil {
 		err = closeErr
 	}
 	if err == nil {

@@ -42,7 +42,8 @@ func TestJumpIsListedUntilDeletionResumes(t *testing.T) {
 	if list := Jumped(r, 59*time.Minute); list != nil {
 		t.Errorf("after the wait: %+v", list)
 	}
-	if r.Jump = 0; Jumped(r, time.Hour) != nil {
+	r.Jump = 0
+	if Jumped(r, time.Hour) != nil {
 		t.Error("a cold start is listed as a jump")
 	}
 }

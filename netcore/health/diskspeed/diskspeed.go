@@ -93,7 +93,8 @@ func (m *Meter) Tick(now int64, traffic uint64) (probe bool) {
 
 // Probed records the duration of a probe.
 func (m *Meter) Probed(now int64, took time.Duration) {
-	if m.add(now, took); took >= Slow {
+	m.add(now, took)
+	if took >= Slow {
 		m.probeUntil = now + int64(askedFor)
 	}
 }
@@ -114,10 +115,12 @@ func (m *Meter) outdated(now int64) bool {
 
 // TakeVerdict records the meta leader's answer to a report. nil is the zero verdict.
 func (m *Meter) TakeVerdict(now int64, v *proto.DiskVerdict) {
-	if m.probation = 0; v == nil {
+	m.probation = 0
+	if v == nil {
 		return
 	}
-	if m.probation = v.Probation; v.Probe {
+	m.probation = v.Probation
+	if v.Probe {
 		m.probeUntil = now + int64(askedFor)
 	}
 }

@@ -41,7 +41,8 @@ func TestOneSlowWriteIsNotSuspect(t *testing.T) {
 	s.periods(8, ms)
 	s.periods(1, 3*time.Second)
 	for range 20 {
-		if s.periods(1); Suspect(s.report()) {
+		s.periods(1)
+		if Suspect(s.report()) {
 			t.Fatalf("report %+v", s.report())
 		}
 	}
@@ -62,15 +63,18 @@ func TestFrequentSlowWritesMakeADiskSlow(t *testing.T) {
 func TestIdleDiskIsProbedOnlyWhileOneIsInQuestion(t *testing.T) {
 	s := &server{sync: 2 * ms}
 	s.periods(3, ms)
-	if s.periods(20); s.probes != 1 || s.report() != (proto.DiskSpeed{}) {
+	s.periods(20)
+	if s.probes != 1 || s.report() != (proto.DiskSpeed{}) {
 		t.Fatalf("%d probes and the report %+v, want one probe and no measurements", s.probes, s.report())
 	}
 	s.TakeVerdict(s.now, &proto.DiskVerdict{Probe: true, Probation: 2})
-	if s.periods(usualSamples); s.report().UsualMicros != 2000 || s.report().Probation != 2 {
+	s.periods(usualSamples)
+	if s.report().UsualMicros != 2000 || s.report().Probation != 2 {
 		t.Fatalf("report %+v", s.report())
 	}
 	s.TakeVerdict(s.now, nil)
-	if s.periods(60); s.probes > 1+int(askedFor/Period) || s.report().Probation != 0 {
+	s.periods(60)
+	if s.probes > 1+int(askedFor/Period) || s.report().Probation != 0 {
 		t.Errorf("%d probes, report %+v", s.probes, s.report())
 	}
 }
@@ -79,7 +83,8 @@ func TestSlowDiskIsFoundWhileNoWriteCompletes(t *testing.T) {
 	for _, fastPeriods := range []int{0, 20} {
 		s := &server{sync: 900 * ms}
 		s.periods(fastPeriods, ms)
-		if s.periods(usualSamples); s.report().UsualMicros != 900_000 {
+		s.periods(usualSamples)
+		if s.report().UsualMicros != 900_000 {
 			t.Errorf("after %d fast periods: report %+v", fastPeriods, s.report())
 		}
 	}

@@ -144,7 +144,8 @@ func (m *Monitor) Sent(peer proto.NodeID, now int64) (probe bool) {
 	if l == nil {
 		return false
 	}
-	if l.lastSent, l.optional = now, false; l.silence.Waiting() {
+	l.lastSent, l.optional = now, false
+	if l.silence.Waiting() {
 		return false
 	}
 	l.silence.Expect(now)
@@ -171,7 +172,8 @@ func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now in
 		*l = link{peer: peer, incarnation: incarnation, answeredAt: now, optional: l.optional}
 		return
 	}
-	if l.answeredAt = now; !l.silence.Waiting() {
+	l.answeredAt = now
+	if !l.silence.Waiting() {
 		return
 	}
 	waited := l.waited(now) // includes the beacons that were lost
@@ -180,7 +182,8 @@ func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now in
 		m.alertUntil = now + intervals*m.timing.interval()
 	}
 	l.record(now/m.timing.interval(), min(now-sentAt, waited), waited)
-	if l.silence.Reset(); l.lastSent > sentAt {
+	l.silence.Reset()
+	if l.lastSent > sentAt {
 		l.silence.Expect(now)
 	}
 }
@@ -227,7 +230,8 @@ func (m *Monitor) Pause(now int64) {
 // resume discounts the time in which this process did not run.
 func (m *Monitor) resume(now int64) {
 	gap := now - m.called
-	if m.called = now; gap <= int64(m.timing.Tick+SlowPeak/2) || planted(BlamePeersForPause) {
+	m.called = now
+	if gap <= int64(m.timing.Tick+SlowPeak/2) || planted(BlamePeersForPause) {
 		return
 	}
 	for _, l := range m.links {

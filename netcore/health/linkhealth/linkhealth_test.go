@@ -91,7 +91,8 @@ func (r *rig) report() *proto.LinkReport {
 func (r *rig) fault(t *testing.T) (kind proto.LinkFaultKind) {
 	t.Helper()
 	for _, f := range r.report().Faults {
-		if kind = f.Kind; f.Peer != id(1) {
+		kind = f.Kind
+		if f.Peer != id(1) {
 			t.Errorf("the sound peer %v is reported as %v", f.Peer, f.Kind)
 		}
 	}
@@ -128,10 +129,12 @@ func TestVerdicts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(4)
-			if r.run(7*time.Second, c.paths...); r.fault(t) != c.want {
+			r.run(7*time.Second, c.paths...)
+			if r.fault(t) != c.want {
 				t.Errorf("reported %v, want %v", r.report().Faults, c.want)
 			}
-			if r.run(9 * time.Second); r.fault(t) != 0 {
+			r.run(9 * time.Second)
+			if r.fault(t) != 0 {
 				t.Errorf("reported %v after the recovery", r.report().Faults)
 			}
 		})
@@ -153,7 +156,8 @@ func TestSecondOutageMakesALinkUnstableUnlessThePeerRestarted(t *testing.T) {
 		r.run(3*time.Second, constant(lost))
 		r.incarnation += restart
 		r.run(20 * time.Second)
-		if r.run(3*time.Second, outage(0, 2*time.Second)); r.fault(t) != want {
+		r.run(3*time.Second, outage(0, 2*time.Second))
+		if r.fault(t) != want {
 			t.Errorf("with %d restarts: reported %v, want %v", restart, r.report().Faults, want)
 		}
 	}
@@ -218,7 +222,8 @@ func TestLossIsAFaultOnlyIfItLastsAndOtherLinksHaveNone(t *testing.T) {
 		}
 	}
 	r := newRig(4)
-	if r.PeerLosing(id(1), true); r.fault(t) != proto.LinkLossy {
+	r.PeerLosing(id(1), true)
+	if r.fault(t) != proto.LinkLossy {
 		t.Error("loss in the other direction is not reported")
 	}
 }
@@ -226,7 +231,8 @@ func TestLossIsAFaultOnlyIfItLastsAndOtherLinksHaveNone(t *testing.T) {
 func TestSoundServerSendsOneProbePerSecond(t *testing.T) {
 	r := newRig(100)
 	r.probes = 0
-	if r.run(10 * time.Second); r.probes != 10 {
+	r.run(10 * time.Second)
+	if r.probes != 10 {
 		t.Errorf("%d probes in 10 s", r.probes)
 	}
 }
@@ -237,7 +243,8 @@ func TestOwnPauseIsNotBlamedOnPeers(t *testing.T) {
 		r.run(1101*time.Millisecond-r.now%(3*tick)+tick, constant(20*time.Millisecond))
 		r.now += 1200 * time.Millisecond
 	}
-	if r.run(tick); r.fault(t) != 0 || len(r.redialled) > 0 {
+	r.run(tick)
+	if r.fault(t) != 0 || len(r.redialled) > 0 {
 		t.Errorf("reported %v, redialled at %v", r.report().Faults, r.redialled)
 	}
 }
@@ -245,7 +252,8 @@ func TestOwnPauseIsNotBlamedOnPeers(t *testing.T) {
 func TestOptionalBeaconNeedsNoAnswer(t *testing.T) {
 	r := newRig(4)
 	r.run(5*time.Second, constant(lost))
-	if r.SentOptional(id(1)); r.fault(t) != 0 || r.report().Watched != 3 {
+	r.SentOptional(id(1))
+	if r.fault(t) != 0 || r.report().Watched != 3 {
 		t.Errorf("report %+v", r.report())
 	}
 	for range 100 {

@@ -69,7 +69,8 @@ func (m *Monitor) lossIsRare() bool {
 	lossy, answering := 0, 0
 	for _, l := range m.links {
 		if l.answering() {
-			if answering++; l.loss.lossy() {
+			answering++
+			if l.loss.lossy() {
 				lossy++
 			}
 		}

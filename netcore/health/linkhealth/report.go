@@ -68,7 +68,8 @@ func (m *Monitor) AppendFaults(faults []proto.LinkFault, now int64, alive func(p
 		if l.optional || kind != proto.LinkUnstable && !alive(l.peer) {
 			continue
 		}
-		if watched++; kind != 0 && len(faults) < proto.MaxReportedLinks {
+		watched++
+		if kind != 0 && len(faults) < proto.MaxReportedLinks {
 			millis := int32(min(took/int64(time.Millisecond), math.MaxInt32))
 			faults = append(faults, proto.LinkFault{Peer: l.peer, Kind: kind, Millis: millis})
 		}

@@ -108,7 +108,8 @@ func (d *Detector[Peer]) Observe(now, since int64) Verdict {
 
 	switch {
 	case wait >= Long:
-		if d.last = now; d.first == 0 {
+		d.last = now
+		if d.first == 0 {
 			d.first = now - int64(wait)
 		}
 	case now-d.last >= int64(hold):

@@ -106,7 +106,8 @@ func (e *exchange) Step(token []byte) (answer []byte, who *access.Principal, err
 		if err != nil {
 			return nil, nil, err
 		}
-		if e.agreed = c; proof != nil {
+		e.agreed = c
+		if proof != nil {
 			return proof, nil, nil
 		}
 		return e.offer()

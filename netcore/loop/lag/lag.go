@@ -188,7 +188,8 @@ func (m *Meter) End(now int64) (lag int64) {
 	if lag >= Long || now-m.baselineAt >= baselineAge {
 		used := m.thread.usage()
 		cpu := time.Duration(min(used.cpu-m.baseline.cpu, now-m.began))
-		if m.countTurn(cpu); lag >= Long {
+		m.countTurn(cpu)
+		if lag >= Long {
 			m.record(now, cpu, time.Duration(used.runQueue-m.baseline.runQueue))
 		}
 		m.baseline, m.baselineAt = used, now

@@ -128,7 +128,8 @@ func TestInputAfterAStallIsDated(t *testing.T) {
 		if got := m.waits(len(c.want)); !slices.Equal(got, c.want) {
 			t.Errorf("%d segments, the newest %d ms old: waits %v, want %v", c.segments, c.age, got, c.want)
 		}
-		if m.Delivered(); m.TakeWait() != 0 || m.End(m.now) != 0 {
+		m.Delivered()
+		if m.TakeWait() != 0 || m.End(m.now) != 0 {
 			t.Error("the wait outlasts its input, or counts as another stall")
 		}
 	}

@@ -98,7 +98,8 @@ func TestPlantedBugsOfTheClock(t *testing.T) {
 		o.Only = "future"
 		return o
 	})
-	if clustertime.Plant(""); sum.failed == nil {
+	clustertime.Plant("")
+	if sum.failed == nil {
 		t.Fatalf("it is not found in %d seeds", sum.runs)
 	}
 	if r := Run(sum.failed.Options); r.Failure != nil {

@@ -120,7 +120,8 @@ func (s *site) request(req *proto.RedisRequest, done func([]resp.Reply)) {
 		p.command(req, func(text []byte) {
 			all, err := resp.Decode(text)
 			invariant.Assertf(err == nil, "a reply: %v", err)
-			if s.run.acked++; done != nil {
+			s.run.acked++
+			if done != nil {
 				done(all.Items)
 			}
 		})
@@ -160,7 +161,8 @@ func (f *flightView) Look(key []byte) (engine.Outcome, []byte, bool) {
 // flush appends the writes of an evaluation to a mutation with a timestamp.
 func (p *partition) flush(w *redis.Work, at int64, b *engine.BatchBuilder) {
 	invariant.Assertf(!w.Stopped(), "an evaluation has stopped: %v", w.Err)
-	if w.Env.TimestampUS = at; !w.Idle() {
+	w.Env.TimestampUS = at
+	if !w.Idle() {
 		p.newest = max(p.newest, at)
 	}
 	w.Flush(b)

@@ -37,7 +37,8 @@ func (r *run) busy() (why string, left proto.Decree) {
 	for _, s := range r.sites {
 		for part := range s.sim.Partitions() {
 			what, more := s.behind(proto.GPID{App: sim.TableID, Part: int32(part)})
-			if left += more; what != "" && why == "" {
+			left += more
+			if what != "" && why == "" {
 				why = fmt.Sprintf("cluster %d, partition %d: %s", s.id, part, what)
 			}
 		}
@@ -61,7 +62,8 @@ func (s *site) behind(g proto.GPID) (why string, left proto.Decree) {
 		}
 		p, m := sv.partition(r), r.Machine()
 		states := p.duplicated.States(m.Committed(), n.Clock())
-		if why, left = "", 0; len(states) < len(s.run.sites)-1 {
+		why, left = "", 0
+		if len(states) < len(s.run.sites)-1 {
 			left = unknown
 			why = fmt.Sprintf("%d duplications have begun", len(states))
 		}

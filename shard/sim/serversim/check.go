@@ -217,7 +217,8 @@ func (c *checker) checkAbandoned() {
 	}
 	acknowledged := map[place][]*operation{}
 	for u := range c.uses {
-		if at := (place{u.table, u.key}); u.action == setRegister && u.outcome == succeeded {
+		at := (place{u.table, u.key})
+		if u.action == setRegister && u.outcome == succeeded {
 			acknowledged[at] = append(acknowledged[at], u.operation)
 		}
 	}
@@ -308,7 +309,8 @@ func initial(at place) []serial.Version[version] {
 
 func (c *checker) sequenceVersions() (lists [][]serial.Version[version]) {
 	for u := range c.uses {
-		if at := (place{u.table, u.key}); u.action == readString || u.action == readList {
+		at := (place{u.table, u.key})
+		if u.action == readString || u.action == readList {
 			c.final[at] += "" // also those that were never written
 		}
 	}

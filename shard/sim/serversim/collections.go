@@ -65,7 +65,8 @@ func (c *client) useCollection(table int, key string) {
 	if count := do(kind.count, key); ok && count != size {
 		c.fail("serial", "%s has %d elements, want %d, after %q", key, count, size, trail)
 	}
-	if do("unlink", key); ok {
+	do("unlink", key)
+	if ok {
 		c.Counts["collections"]++
 	}
 }

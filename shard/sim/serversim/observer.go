@@ -28,7 +28,8 @@ func (p *pipeliner) observe() {
 
 // readOf returns the command that reads the key of a write.
 func readOf(write *step) command {
-	switch key := write.key; write.action {
+	key := write.key
+	switch write.action {
 	case appendList:
 		return command{[]string{"lrange", key, "0", "-1"}, []*step{{action: readList, key: key}}}
 	case appendString:

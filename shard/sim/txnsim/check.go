@@ -80,7 +80,8 @@ func (h *history) check(final []int32, fail failFunc) {
 func (h *history) checkSerial(final []int32, fail failFunc) {
 	ops := make([]serial.Op[int32], len(h.ops))
 	for id, o := range h.ops {
-		if ops[id] = (serial.Op[int32]{Began: o.began, Seen: o.seen}); o.outcome == succeeded {
+		ops[id] = (serial.Op[int32]{Began: o.began, Seen: o.seen})
+		if o.outcome == succeeded {
 			ops[id].Ended = o.ended
 		}
 	}

@@ -34,7 +34,8 @@ func (g *group) commit(m *mutation) {
 	g.log = append(g.log, m)
 	g.state.apply(g.history, m)
 	for i, tail := range g.tails {
-		if g.tails[i] = nil; len(tail) > 0 && tail[0] == m {
+		g.tails[i] = nil
+		if len(tail) > 0 && tail[0] == m {
 			g.tails[i] = tail[1:]
 		}
 	}
@@ -81,7 +82,8 @@ func (g *group) failover(gap int64) {
 		}
 	}
 	g.primary, g.leader = nil, (g.leader+1+g.rng.IntN(replicas-1))%replicas
-	if g.counts.Failovers++; slices.ContainsFunc(g.tails[g.leader], func(m *mutation) bool { return !slices.Contains(proposed, m) }) {
+	g.counts.Failovers++
+	if slices.ContainsFunc(g.tails[g.leader], func(m *mutation) bool { return !slices.Contains(proposed, m) }) {
 		g.counts.Revivals++
 	}
 	g.After(gap, g.elect)

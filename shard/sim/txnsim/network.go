@@ -26,7 +26,8 @@ func (r *run) lookUp(hash uint64, age int64) (p *primary) {
 	}
 	for _, route := range slices.Backward(r.routes) {
 		if route.own.Contains(hash) {
-			if p = route.primary; route.since <= at {
+			p = route.primary
+			if route.since <= at {
 				break
 			}
 		}
@@ -80,7 +81,8 @@ func (p *primary) Send(r *txn.Request, done func(*txn.Response)) {
 			}))
 		})
 	}
-	if transmit(); p.strikes(p.o.Repeat) {
+	transmit()
+	if p.strikes(p.o.Repeat) {
 		p.run.After(p.upTo(500*millisecond>>p.rng.IntN(8)), transmit)
 	}
 	p.after(int64(r.Wait)+sendTimeout, func() { finish(nil) })

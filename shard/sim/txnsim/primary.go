@@ -117,7 +117,8 @@ func (p *primary) after(d int64, fn func()) {
 			p.after(wait, fn)
 			return
 		}
-		if fn(); p.part.Closed() && !p.closed {
+		fn()
+		if p.part.Closed() && !p.closed {
 			p.open()
 		}
 	})

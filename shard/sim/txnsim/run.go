@@ -101,7 +101,8 @@ func (r *run) settle(checker string) []int32 {
 		if left := g.primary.part.Leftover(); left != "" {
 			r.fail(checker, "partition %v is not at rest: %s", g.own, left)
 		}
-		if delete(g.state.slots, 0); len(g.state.slots) > 0 {
+		delete(g.state.slots, 0)
+		if len(g.state.slots) > 0 {
 			r.fail(checker, "partition %v keeps %d records", g.own, len(g.state.slots))
 		}
 	}

@@ -56,10 +56,12 @@ func (n *node) mount() {
 		wanted, kept := *n.claims.Wanted(), n.kept
 		n.files = *old
 		n.begin()
-		if n.claims.Succeed(wanted); n.kept == nil {
+		n.claims.Succeed(wanted)
+		if n.kept == nil {
 			n.kept = kept // what was saved meanwhile
 		}
-		if n.fate.Turn(driver.Recover); n.kept != nil {
+		n.fate.Turn(driver.Recover)
+		if n.kept != nil {
 			n.fate.Turn(driver.Regain)
 		}
 		n.Do(n.fate.Step())
@@ -140,7 +142,8 @@ func (n *node) save() {
 		b := n.record
 		n.storeRecord()
 		n.claims.Written(b)
-		if n.fate.Leave(); !n.fate.Open() {
+		n.fate.Leave()
+		if !n.fate.Open() {
 			n.fate.StartReady(n)
 			return
 		}
@@ -158,7 +161,8 @@ func (n *node) receive(e *envelope) {
 	if e.raw != nil {
 		e.m = *e.raw
 	}
-	if n.heard = max(n.heard, e.m.Ballot); e.m.Type == proto.ReplAbsent {
+	n.heard = max(n.heard, e.m.Ballot)
+	if e.m.Type == proto.ReplAbsent {
 		n.c.nodes[e.from].trouble = n.c.now // it may be old news
 	}
 	switch {
@@ -186,7 +190,8 @@ func (n *node) makeRoom(e *envelope) {
 	n.invited = &kept
 	switch {
 	case n.fate == nil:
-		if n.begin(); !n.there {
+		n.begin()
+		if !n.there {
 			n.fate.Turn(driver.Make)
 		}
 		n.Do(n.fate.Step())

@@ -214,7 +214,8 @@ func (c *Cluster) byNode(w *words) bool {
 		n.step(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(w.nodes[1])})
 	case "flush": // flush a [gc]: the store is durable; gc: the log forgets what the store has
 		log := n.log
-		if n.flush(); !w.d.HasArg("gc") {
+		n.flush()
+		if !w.d.HasArg("gc") {
 			n.log = log
 		}
 	case "read-log": // read-log a [failed]: answers what a asked its driver

@@ -104,7 +104,8 @@ func (n *node) failLog() {
 		n.failWrite()
 	}
 	forgets := slices.ContainsFunc(n.pending, func(m consensus.Mutation) bool { return m.Decree == 0 })
-	if n.pending, n.writing = nil, 0; forgets {
+	n.pending, n.writing = nil, 0
+	if forgets {
 		n.pending = append(n.pending, consensus.Mutation{})
 	}
 	switch {

@@ -89,7 +89,8 @@ func (p *Plan) run(quiet bool) *Cluster {
 		for _, s := range p.Steps {
 			c.printf("== %v\n", s)
 			c.Do(s)
-			if c.reads(); c.failure != nil {
+			c.reads()
+			if c.failure != nil {
 				return
 			}
 		}
@@ -236,7 +237,8 @@ const Checksums = 1 << 61
 func (e *Explorer) draw() (Plan, *Cluster) {
 	r := e.rng
 	p := Plan{Want: 2 + r.IntN(3)}
-	if p.Nodes = min(Size, p.Want+r.IntN(2)); r.IntN(16) == 0 {
+	p.Nodes = min(Size, p.Want+r.IntN(2))
+	if r.IntN(16) == 0 {
 		p.Want = 1 // its replica may move
 	}
 	p.Min = 1 + r.IntN(p.Want)
@@ -291,7 +293,8 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 				p.Steps = append(p.Steps, s)
 				c.Do(s)
 				e.note(c)
-				if c.reads(); c.failure != nil {
+				c.reads()
+				if c.failure != nil {
 					return
 				}
 			}

@@ -149,7 +149,8 @@ func (n *node) step(ev *consensus.Event) {
 	if !n.effects.None() { // most steps bring nothing about
 		n.effects.Reset()
 	}
-	if n.replica.Step(ev, &n.effects); !n.effects.None() {
+	n.replica.Step(ev, &n.effects)
+	if !n.effects.None() {
 		n.carryOut(&n.effects)
 	}
 	n.c.remembers(n)

@@ -43,7 +43,8 @@ func (c *Cluster) finish(p *Plan) {
 	if p.Outage == StayDown {
 		c.stayDown()
 	}
-	if c.end(p.Bury, p.Load); p.Outage <= StayDown {
+	c.end(p.Bury, p.Load)
+	if p.Outage <= StayDown {
 		return
 	}
 	// Meta may refuse an ask for ever, for example the promotion of a learner that is not needed.
@@ -147,7 +148,8 @@ func (c *Cluster) stayDown() {
 	}
 	members := min(c.want, c.running())
 	c.expect("a rebuild on the running nodes", restPatience, func() bool { return hopeless() || c.rest(members) == "" })
-	if written := c.writer(); members >= c.min {
+	written := c.writer()
+	if members >= c.min {
 		c.expect("a write on the running nodes", restPatience, func() bool { return hopeless() || written() })
 	}
 	c.orderly = false
@@ -178,7 +180,8 @@ func (c *Cluster) slowSecondary(s *node) {
 		s.stuckLog = true
 		c.primary().write1()
 		for range 4 {
-			if c.live(250 * time.Millisecond); 1+len(c.reg.Secondaries) < c.min {
+			c.live(250 * time.Millisecond)
+			if 1+len(c.reg.Secondaries) < c.min {
 				c.fail("progress", "%s was removed for being slow, and too few members remain to write", s.name())
 			}
 		}

@@ -27,7 +27,8 @@ func (c *Cluster) probation(s *node, variant int) {
 	p.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(s.id), Standby: true})
 	for range 4 {
 		c.expectWrite("a write beside a standby", timing.Slow)
-		if c.live(250 * time.Millisecond); c.reg.Has(nodeID(s.id)) {
+		c.live(250 * time.Millisecond)
+		if c.reg.Has(nodeID(s.id)) {
 			c.fail("progress", "the standby %s was promoted", s.name())
 		}
 	}

@@ -153,7 +153,8 @@ func (c *Cluster) resumes(n *node) {
 	c.fork, c.history, c.floor = &at, c.history[:kept], min(c.floor, kept)
 	c.keepAbandoned()
 	c.each(func(m *node) {
-		if m.offBranch = !s.Config.Has(nodeID(m.id)); m.lost != nil {
+		m.offBranch = !s.Config.Has(nodeID(m.id))
+		if m.lost != nil {
 			m.lost.offBranch = true
 		}
 	})
@@ -178,7 +179,8 @@ func (c *Cluster) learns(n *node, m *proto.ReplMessage) {
 // quarantines checks that no replica is quarantined without cause.
 func (c *Cluster) quarantines(n *node, reason string) {
 	c.quarantined[n.id]++
-	if c.printf("%s: quarantine: %s\n", n.name(), reason); c.past != nil && !n.offBranch {
+	c.printf("%s: quarantine: %s\n", n.name(), reason)
+	if c.past != nil && !n.offBranch {
 		c.fail("quarantine", "%s is quarantined though no write was lost: %s", n.name(), reason)
 	}
 }

@@ -16,7 +16,8 @@ import (
 // Do does the steps of a task at once where a script leads the cluster by hand. In a history each
 // takes a round of work, so that something may happen between any two.
 func (n *node) Do(s driver.Step) {
-	if n.due = true; n.byHand() {
+	n.due = true
+	if n.byHand() {
 		n.do(s)
 	}
 }
@@ -29,7 +30,8 @@ func (n *node) do(s driver.Step) {
 	case s == driver.Nothing:
 		return
 	case n.scratch && s != driver.Forget: // Forget only notifies the log, and cannot fail
-		if n.scratch = false; s == driver.PlaceCopy {
+		n.scratch = false
+		if s == driver.PlaceCopy {
 			n.placed = true
 			n.done("") // it stays where it is
 			return
@@ -86,7 +88,8 @@ func (n *node) do(s driver.Step) {
 func (n *node) done(reason string) {
 	life, task := n.fate, n.fate.Doing()
 	n.due = false
-	if life.Done(n, reason); task == driver.Salvage && reason == "" && life.Doing() == driver.None {
+	life.Done(n, reason)
+	if task == driver.Salvage && reason == "" && life.Doing() == driver.None {
 		n.c.released(n, "been salvaged")
 	}
 }
@@ -360,7 +363,8 @@ func (n *node) leave() {
 			n.c.fail("use", "%s has replaced a store that is in use", n.name())
 		}
 		n.uses = slices.Delete(n.uses, i, i+1)
-		if n.fate.Leave(); len(n.uses) == 0 {
+		n.fate.Leave()
+		if len(n.uses) == 0 {
 			n.fate.StartReady(n)
 		}
 	}

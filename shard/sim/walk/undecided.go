@@ -11,7 +11,8 @@ import (
 // and in every third beat.
 func (n *node) finishUndecided() {
 	tail, failed := n.undecided, n.full || n.c.beats%3 == 0
-	if n.undecided = nil; !failed {
+	n.undecided = nil
+	if !failed {
 		n.saveUndecided(tail)
 	}
 	n.step(&consensus.Event{Kind: consensus.EventUndecidedSaved, Failed: failed})

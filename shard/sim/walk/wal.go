@@ -74,7 +74,8 @@ func (n *node) recover() (found []consensus.Mutation) {
 		})
 		return nil
 	})
-	if w.spoiled = ""; n.mixed {
+	w.spoiled = ""
+	if n.mixed {
 		w.spoiled = rep.Spoiled[gpid]
 		delete(rep.Spoiled, gpid)
 	}
@@ -193,7 +194,8 @@ func (n *node) crash(tear int) {
 	}
 	found := n.recover()
 	orphans := w.orphans
-	if w.orphans = false; w.spoiled != "" || !n.there && (n.lost == nil || orphans) { // it was put away, and the log will hear of that once more
+	w.orphans = false
+	if w.spoiled != "" || !n.there && (n.lost == nil || orphans) { // it was put away, and the log will hear of that once more
 		n.log, n.pending, w.lost = found, nil, nil
 		return
 	}
@@ -252,7 +254,8 @@ func (n *node) failWrite() {
 	}
 	w.disk.ClearFaults()
 	w.lost = n.pending
-	if w.flush(); w.begin() != nil {
+	w.flush()
+	if w.begin() != nil {
 		n.c.fail("wal", "%s: no segment takes the place of one that failed", n.name())
 	}
 }

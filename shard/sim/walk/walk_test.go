@@ -50,7 +50,8 @@ func TestShrink(t *testing.T) {
 	if f.Failure = f.Plan.Run(); f.Failure == nil || f.Failure.Kind != "live" {
 		t.Fatalf("a group that needs more members than it wants took a write: %v", f.Failure)
 	}
-	if f.Shrink(); len(f.Plan.Steps) != 0 {
+	f.Shrink()
+	if len(f.Plan.Steps) != 0 {
 		t.Errorf("left over: %v", f.Plan.Steps)
 	}
 }

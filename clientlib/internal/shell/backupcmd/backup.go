@@ -55,7 +55,8 @@ func backupCommand(s *cli.Shell) *cobra.Command {
 	var incremental string
 	cmd := s.Command(cli.GroupBackup, "backup [table|id,...] <provider> [path]", "back up tables, or with --all the whole cluster", func(c *cli.Call, args []string) error {
 		var o admin.BackupOptions
-		switch yes := incremental == "yes"; incremental {
+		yes := incremental == "yes"
+		switch incremental {
 		case "":
 		case "yes", "no":
 			o.Incremental = &yes

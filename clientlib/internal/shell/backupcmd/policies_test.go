@@ -18,7 +18,8 @@ func TestExplainBusyPolicy(t *testing.T) {
 		{proto.ErrInvalidParameters, "", "ERR_INVALID_PARAMETERS"},
 	} {
 		err := &clientlib.ServerError{Code: c.code, Hint: c.hint}
-		if explainBusyPolicy(err); !strings.HasSuffix(err.Error(), c.want) {
+		explainBusyPolicy(err)
+		if !strings.HasSuffix(err.Error(), c.want) {
 			t.Errorf("%q, want the ending %q", err, c.want)
 		}
 	}

@@ -124,7 +124,8 @@ func compactServerInfo(answers []remoteAnswer) *report.Doc {
 		}
 		const shortCommit = 12
 		commit, suffix, dirty := strings.Cut(info.Commit, "-")
-		if commit = commit[:min(len(commit), shortCommit)]; dirty {
+		commit = commit[:min(len(commit), shortCommit)]
+		if dirty {
 			commit += "-" + suffix
 		}
 		t.Row(a.node, strings.TrimSuffix(a.role, "-server"), info.Version, cmp.Or(commit, "-"), info.Started)

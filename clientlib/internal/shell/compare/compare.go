@@ -100,7 +100,8 @@ func (r *Result) group(ctx context.Context, of [2]*clientlib.Table, g, groups in
 		}
 	}
 	r.Records[0], r.Records[1] = r.Records[0]+all[0].records, r.Records[1]+all[1].records
-	if r.Buckets += buckets; buckets == 0 {
+	r.Buckets += buckets
+	if buckets == 0 {
 		return nil
 	}
 	if err := both(func(i int) error { return keys[i].read(ctx, of[i], g, groups, differ) }); err != nil {

@@ -129,7 +129,8 @@ func (b *recordBatch) add(r *clientlib.Record) error {
 
 func (b *recordBatch) flush() error {
 	rows := b.rows
-	if b.rows = nil; len(rows) == 0 {
+	b.rows = nil
+	if len(rows) == 0 {
 		return nil
 	}
 	return b.write(rows)

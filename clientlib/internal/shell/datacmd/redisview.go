@@ -98,14 +98,16 @@ func (v *redisView) scanKey(c *cli.Call, t *clientlib.Table, h *hashScan, f func
 // changeViewOf returns the view of a change feed, and adapts the feed's filters to it.
 func changeViewOf(c *cli.Call, t *clientlib.Table, o *clientlib.ChangesOptions) *redisView {
 	v := &redisView{layout: t.RedisLayout(), byKey: wantsRedis(c)}
-	if v.annotates = v.byKey || v.layout != ""; !v.byKey {
+	v.annotates = v.byKey || v.layout != ""
+	if !v.byKey {
 		return v
 	}
 	key, prefix := o.HashKey, o.HashKeyPrefix
 	v.selects = func(k rediskey.Record) bool {
 		return (len(key) == 0 || bytes.Equal(k.Key, key)) && bytes.HasPrefix(k.Key, prefix)
 	}
-	if o.HashKeyPrefix = nil; len(key) > 0 {
+	o.HashKeyPrefix = nil
+	if len(key) > 0 {
 		o.HashKey = keystore.LayoutNamed(v.layout).HashKey(key)
 	}
 	return v
@@ -162,7 +164,8 @@ func (v *redisView) describe(c *cli.Call, r *clientlib.Record, noValue bool) (te
 	case len(f.Fields) > 0:
 		value, fields = `"`+strings.Join(f.Fields, `" "`)+`"`, append(fields, "redis_fields", f.Fields)
 	}
-	if text = c.Quoted(cli.HashKey, k.Key) + " : " + c.Quoted(cli.SortKey, k.Element); !noValue {
+	text = c.Quoted(cli.HashKey, k.Key) + " : " + c.Quoted(cli.SortKey, k.Element)
+	if !noValue {
 		text += " => " + value
 	}
 	return text + note, fields

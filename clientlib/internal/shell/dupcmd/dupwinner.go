@@ -79,7 +79,8 @@ func (j *join) reconcile(side string) error {
 		return nil
 	}
 	n, err := repairPair(j.Call, j.pair, side, joinSettle)
-	if _, loses := j.pair.sides(side); err == nil {
+	_, loses := j.pair.sides(side)
+	if err == nil {
 		fmt.Fprintf(j.Opt.Err, "%d keys were changed in %s\n", n, loses.label)
 	}
 	return err

@@ -88,7 +88,8 @@ func (k *bulkFlags) check(c *cli.Call) (err error) {
 	case k.to.FileProviderType == "" && k.to.RemoteRootPath == "":
 		return cli.Usagef("--root_path: want a folder, or a provider with --file_provider_type")
 	}
-	if k.folder = ""; k.to.FileProviderType == "" || cmp.Or(k.config, c.Settings.Providers) != "" {
+	k.folder = ""
+	if k.to.FileProviderType == "" || cmp.Or(k.config, c.Settings.Providers) != "" {
 		return nil
 	}
 	if k.folder, err = localProviderFolder(c, k.to.FileProviderType, k.to.RemoteRootPath); err == nil && k.folder == "" {

@@ -86,7 +86,8 @@ func (k *importFlags) add(cmd *cobra.Command) {
 // explainLimit adds to an error about a large record that the limit was only assumed.
 func (k *importFlags) explainLimit(err error) error {
 	unknown := k.limitUnknown
-	if k.limitUnknown = nil; unknown != nil && errors.Is(err, transfer.ErrTooLarge) {
+	k.limitUnknown = nil
+	if unknown != nil && errors.Is(err, transfer.ErrTooLarge) {
 		return fmt.Errorf("%w\n%v", err, unknown)
 	}
 	return err

@@ -33,7 +33,8 @@ func redisCheck(c *cli.Call, k *redisFlags, args []string) error {
 	}
 	bar := watchShare(c, "checking", &o.Done, func() float64 { return float64(o.Done.Load()) / float64(max(o.All.Load(), 1)) })
 	facts, err := redischeck.Gather(c.Ctx, server, o)
-	if bar.Stop(); err != nil {
+	bar.Stop()
+	if err != nil {
 		return serverError("checking", server, err)
 	}
 	return printFindings(c, facts, target)

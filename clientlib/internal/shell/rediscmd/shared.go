@@ -85,7 +85,8 @@ func openTables(c *cli.Call, names map[int]string) (tables map[int]*clientlib.Ta
 	}
 	tables = map[int]*clientlib.Table{}
 	for db, name := range names {
-		if tables[db] = nil; name == "" {
+		tables[db] = nil
+		if name == "" {
 			continue
 		}
 		t, release, err := datacmd.OpenNamed(c, name, max(c.Timeout, filecmd.TransferTimeout).Milliseconds())
@@ -170,7 +171,8 @@ type rejectList struct {
 }
 
 func openRejects(c *cli.Call, name string) (l rejectList, err error) {
-	if l.call = c; name != "" {
+	l.call = c
+	if name != "" {
 		if l.file, err = os.Create(name); err != nil {
 			return l, cli.UsageError{Err: err}
 		}

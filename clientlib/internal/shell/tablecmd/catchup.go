@@ -69,7 +69,8 @@ func (u *catchUp) add(r round) (done bool, err error) {
 	if r.behind*10 >= u.windowStart.behind*9 {
 		u.lostWindows++
 	}
-	if u.windowStart = u.total; u.lostWindows < maxLostWindows {
+	u.windowStart = u.total
+	if u.lostWindows < maxLostWindows {
 		return false, nil
 	}
 	return false, u.failure()

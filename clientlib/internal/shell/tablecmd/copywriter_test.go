@@ -26,7 +26,8 @@ func TestCopyWriterKeepsTheLastChangeOfEachRecord(t *testing.T) {
 	var busy [partitions]atomic.Bool
 	got, want, requests := map[string]string{}, map[string]string{}, 0
 	store := func(table map[string]string, r copiedRecord) {
-		if table[string(r.key)] = string(r.value); r.deleted {
+		table[string(r.key)] = string(r.value)
+		if r.deleted {
 			delete(table, string(r.key))
 		}
 	}
@@ -84,7 +85,8 @@ func TestCopyWriterBoundsItsMemoryAndLosesNothingToADeadline(t *testing.T) {
 		})
 		added := 0
 		for err := error(nil); err == nil; added++ {
-			if err = w.add(ended, testRecord(added, value)); added*len(value) > limit {
+			err = w.add(ended, testRecord(added, value))
+			if added*len(value) > limit {
 				t.Fatalf("%d partitions: it holds more than %d bytes", partitions, limit)
 			}
 		}

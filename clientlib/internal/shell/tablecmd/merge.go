@@ -66,7 +66,8 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 			}
 			return c.Done("table %s has the layout %s already", r.table, args[1])
 		}
-		if r.layout, r.partitions = layout, cmp.Or(partitions, max(r.info.PartitionCount, minDefaultPartitions)); layout == proto.LayoutSingle {
+		r.layout, r.partitions = layout, cmp.Or(partitions, max(r.info.PartitionCount, minDefaultPartitions))
+		if layout == proto.LayoutSingle {
 			r.partitions = 1
 		}
 		if layout != "" {

@@ -192,7 +192,8 @@ func (r *replacement) createCopy() error {
 	envs := r.settings("rocksdb.", "replica_access_controller.", "backup.")
 	envs[proto.EnvCopyOf], envs[proto.EnvBatched] = strconv.Itoa(int(r.info.AppID)), "true"
 	err := r.create(envs)
-	if r.batched = err == nil; !errors.Is(err, proto.ErrInvalidParameters) {
+	r.batched = err == nil
+	if !errors.Is(err, proto.ErrInvalidParameters) {
 		return err
 	}
 	if err := r.prepare(); err != nil { // a new meta leader also refuses the copy

@@ -256,7 +256,8 @@ func (r *round) table(t *Table, overloaded map[string]bool) {
 			// advances.
 			r.observe(onTable(t, k.New(subject, d.Trouble)), k.Grace, strconv.FormatInt(d.Sent, 10))
 		}
-		if k := problem.DuplicationLagging; d.Lag > maxLag {
+		k := problem.DuplicationLagging
+		if d.Lag > maxLag {
 			r.observe(onTable(t, k.New(subject, fmt.Sprintf("%v behind", d.Lag.Truncate(time.Second)))), k.Grace, "")
 		}
 	}

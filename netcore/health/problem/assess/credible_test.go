@@ -114,7 +114,8 @@ func TestQueuesBehindAStallAreNoOverload(t *testing.T) {
 	if !server.overloaded() {
 		t.Fatal("the entry is ignored")
 	}
-	if server.Problems = append(server.Problems, problem.DiskStalled.New("", "")); server.overloaded() {
+	server.Problems = append(server.Problems, problem.DiskStalled.New("", ""))
+	if server.overloaded() {
 		t.Error("a stalled disk counts as overload")
 	}
 }

@@ -50,7 +50,8 @@ func (c *Cache) Add(d Digest, by Claimant, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if age := now.Sub(c.began); age >= Period {
-		if c.previous = c.current; age >= 2*Period {
+		c.previous = c.current
+		if age >= 2*Period {
 			c.previous = nil
 		}
 		c.current, c.began = map[Digest]Claimant{}, now

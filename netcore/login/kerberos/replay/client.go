@@ -148,8 +148,9 @@ func (c *Client) call(ctx context.Context, l *link, address string, cmd *proto.C
 			return reply, nil
 		}
 		l.unwatch()
-		_ = l.conn.Close()         // err has the cause
-		if l.conn = nil; !reused { // an idle connection may have been closed, so that gets a retry
+		_ = l.conn.Close() // err has the cause
+		l.conn = nil
+		if !reused { // an idle connection may have been closed, so that gets a retry
 			return "", err
 		}
 	}

@@ -87,7 +87,8 @@ func TestBeginsAtBackup(t *testing.T) {
 		p.BackedUp(3456, 7)
 		p.Forget(fakeLog{first}, p.GPID) // the table is not archived
 		p.Mark(fakeLog{first}, p.GPID, 4444, 12, 0)
-		if p.found(fakeLog{first}, lookup{}); p.chain != want {
+		p.found(fakeLog{first}, lookup{})
+		if p.chain != want {
 			t.Errorf("the log begins with %d: %+v, want %+v", first, p.chain, want)
 		}
 	}
@@ -96,7 +97,8 @@ func TestBeginsAtBackup(t *testing.T) {
 // An archive that cannot be continued, as after a recall, is reported.
 func TestGapIsTold(t *testing.T) {
 	p := Part{Position: &Position{}, Committed: 15, Inherited: 15, Now: 5000}
-	if p.found(fakeLog{0}, lookup{chain: format.Chain{Begun: 100, First: 1}, last: format.Span{First: 1, Last: 10}}); !strings.Contains(p.NewError(), "ends at decree 10") {
+	p.found(fakeLog{0}, lookup{chain: format.Chain{Begun: 100, First: 1}, last: format.Span{First: 1, Last: 10}})
+	if !strings.Contains(p.NewError(), "ends at decree 10") {
 		t.Errorf("%+v", p.Position)
 	}
 }
@@ -134,7 +136,8 @@ func TestLeave(t *testing.T) {
 func TestGap(t *testing.T) {
 	pos := Position{state: state{chain: format.Chain{Begun: 100, First: 1}, last: format.Span{First: 1, Last: 10}}}
 	w := &partitionRound{part: Part{Position: &pos, Committed: 30, Now: 5000}, from: pos.state, err: errGap}
-	if w.end(fakeLog{20}); pos.chain != (format.Chain{Begun: 5000, First: 31}) || !strings.Contains(pos.NewError(), "a backup is needed") || pos.NewError() != "" {
+	w.end(fakeLog{20})
+	if pos.chain != (format.Chain{Begun: 5000, First: 31}) || !strings.Contains(pos.NewError(), "a backup is needed") || pos.NewError() != "" {
 		t.Errorf("%+v", pos)
 	}
 }
@@ -143,7 +146,8 @@ func TestGap(t *testing.T) {
 func TestSegmentLost(t *testing.T) {
 	pos := Position{state: state{chain: format.Chain{Begun: 100, First: 1}, last: format.Span{First: 1, Last: 10}}}
 	w := &partitionRound{part: Part{Position: &pos, Committed: 50, Now: 5000}, from: pos.state, written: []format.Span{{First: 31, Last: 50}, {First: 11, Last: 20}}}
-	if w.end(fakeLog{1}); pos.last.Last != 20 {
+	w.end(fakeLog{1})
+	if pos.last.Last != 20 {
 		t.Errorf("archived up to %d", pos.last.Last)
 	}
 }

@@ -191,7 +191,8 @@ func (a *Archiver) markAll() {
 		case r.ArchiveProvider() == "":
 			p.enabledHere = r.Writable()
 		case !p.Marked() && r.Writable():
-			if a.Mark(r); p.Marked() {
+			a.Mark(r)
+			if p.Marked() {
 				a.NextAt = 0
 			}
 		case p.pin == nil && r.Open():

@@ -43,7 +43,8 @@ func (d *stepDetector) observe(wall clustertime.Time, mono int64) (s step, stepp
 	if earlier := d.last.to - d.last.from; abs(size+earlier) <= max(minStep, abs(earlier)/10) {
 		s.corrects, s.wrongSince = true, d.last.from
 	}
-	if d.last = s; s.corrects {
+	d.last = s
+	if s.corrects {
 		d.last = step{}
 	}
 	return s, true

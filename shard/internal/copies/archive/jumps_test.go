@@ -28,7 +28,8 @@ func (l *timeline) run(seconds int, offset int64) {
 	for range seconds {
 		t := timing{wall: start + l.elapsed + offset, slack: second, archived: l.archived}
 		if s, stepped := l.detector.observe(clustertime.Time{Micros: t.wall, Confirmed: true}, l.elapsed*1000); stepped {
-			if t.steps = []step{s}; !s.corrects && s.to < s.from {
+			t.steps = []step{s}
+			if !s.corrects && s.to < s.from {
 				t.newest = s.from
 			}
 		}
@@ -88,7 +89,8 @@ func TestTimestampsAheadOpenAPeriodUntilTheClockPassesThem(t *testing.T) {
 	if want := []format.Period{{From: start, To: format.Unended, Late: true}}; !slices.Equal(open, want) {
 		t.Fatalf("%v, want %v", open, want)
 	}
-	if ahead.wall += 10 * second; !slices.Equal(ahead.revise(open), open) {
+	ahead.wall += 10 * second
+	if !slices.Equal(ahead.revise(open), open) {
 		t.Errorf("the next round changes it to %v", ahead.revise(open))
 	}
 	p := Part{Position: &Position{state: state{last: format.Span{Until: start + hour}}, periods: open}, Wall: ahead.wall}
@@ -126,7 +128,8 @@ func TestNewPrimaryRecordsOnlyTheStepsThatAreMissing(t *testing.T) {
 	ahead, back := step{from: start, to: start + hour}, step{from: start + hour + 60*second, to: start + 60*second}
 	pos := Position{steps: []step{ahead, back}}
 	w := &partitionRound{part: Part{Position: &pos}, look: true, periods: []format.Period{{From: start - second, To: start + hour - second}}}
-	if w.end(fakeLog{1}); !slices.Equal(pos.steps, []step{back}) {
+	w.end(fakeLog{1})
+	if !slices.Equal(pos.steps, []step{back}) {
 		t.Errorf("%+v", pos.steps)
 	}
 }

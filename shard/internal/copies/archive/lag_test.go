@@ -26,19 +26,23 @@ func TestLagOfANewPrimary(t *testing.T) {
 		t.Errorf("%d waits, which is not committed", first)
 	}
 	looked(pos)
-	if pos.WaitsSince(at(40)); pos.Lag(now) != 0 {
+	pos.WaitsSince(at(40))
+	if pos.Lag(now) != 0 {
 		t.Errorf("a lag of %v while the provider is asked", pos.Lag(now))
 	}
 	pos.trouble = "out of reach"
 	looked(pos)
-	if pos.WaitsSince(0); pos.Lag(now) != 0 {
+	pos.WaitsSince(0)
+	if pos.Lag(now) != 0 {
 		t.Errorf("a lag of %v while the log is read", pos.Lag(now))
 	}
-	if pos.WaitsSince(at(40)); pos.Lag(now) != time.Minute {
+	pos.WaitsSince(at(40))
+	if pos.Lag(now) != time.Minute {
 		t.Errorf("a lag of %v, want a minute", pos.Lag(now))
 	}
 	pos.state = state{chain: format.Chain{Begun: at(0), First: 1}, last: format.Span{First: 1, Last: 9, Until: at(90)}}
-	if pos.WaitsSince(at(40)); pos.Lag(now) != 10*time.Second {
+	pos.WaitsSince(at(40))
+	if pos.Lag(now) != 10*time.Second {
 		t.Errorf("the archive goes on, and the lag is %v", pos.Lag(now))
 	}
 }

@@ -60,7 +60,8 @@ func (w *partitionRound) located(root string, err error) {
 	if errors.Is(err, backup.ErrUnclaimed) {
 		err = fmt.Errorf("provider %s: %w; check that it is mounted here and that this server and the meta servers have the same [backup] section", w.part.Provider, err)
 	}
-	if w.fail(err); err == nil && root != w.at.Root {
+	w.fail(err)
+	if err == nil && root != w.at.Root {
 		w.at.Root, w.look = root, true
 	}
 }

@@ -33,7 +33,8 @@ func TestChainContinuesAcrossASplitOnlyIfNoSplitIsMissing(t *testing.T) {
 	} {
 		p := splitPart(0, c.partitions)
 		p.Continuous = c.continuous
-		if p.found(fakeLog{1}, lookup{chain: old, last: c.last}); (p.chain == old) != c.goesOn || p.afterGap == c.goesOn {
+		p.found(fakeLog{1}, lookup{chain: old, last: c.last})
+		if (p.chain == old) != c.goesOn || p.afterGap == c.goesOn {
 			t.Errorf("%s: %+v", c.name, p.state)
 		}
 	}
@@ -48,7 +49,8 @@ func TestPrimaryContinuesItsOwnChainAfterASplit(t *testing.T) {
 	Begin(fakeLog{1}, &objstore.Backups{}, []Part{p})
 	p.Committed = p.SplitAt
 	p.Resign()
-	if p.found(fakeLog{1}, lookup{chain: old, last: last}); p.chain != old {
+	p.found(fakeLog{1}, lookup{chain: old, last: last})
+	if p.chain != old {
 		t.Errorf("%+v", p.state)
 	}
 }
@@ -74,7 +76,8 @@ func TestFirstChainStartsWithTheOldestUsableDecree(t *testing.T) {
 		if d := p.oldestUsable(log); d > 0 {
 			l.oldest = format.Chain{Begun: 1000, First: d}
 		}
-		if p.found(log, l); p.chain != c.want {
+		p.found(log, l)
+		if p.chain != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, p.chain, c.want)
 		}
 	}
@@ -85,10 +88,12 @@ func TestNextSplitWaitsForAWorkingArchiveOnly(t *testing.T) {
 	if !p.DelaysSplit() {
 		t.Error("the next split does not wait for the record of the last")
 	}
-	if p.trouble = "the provider is down"; p.DelaysSplit() {
+	p.trouble = "the provider is down"
+	if p.DelaysSplit() {
 		t.Error("a stalled archive delays the split")
 	}
-	if p.trouble, p.last.Partitions = "", 4; p.DelaysSplit() {
+	p.trouble, p.last.Partitions = "", 4
+	if p.DelaysSplit() {
 		t.Error("the split waits although the last one is archived")
 	}
 }
@@ -98,7 +103,8 @@ func TestForcedPrimaryDoesNotContinueABackupOfLostWrites(t *testing.T) {
 		p := splitPart(0, 4)
 		p.Mark(fakeLog{1}, p.GPID, 4000, 30, 0)
 		l := lookup{oldest: format.Chain{Begun: 1000, First: 1}, checkpoints: []format.Base{{Decree: decree, Time: time.UnixMicro(3000)}}}
-		if p.found(fakeLog{1}, l); p.chain != want {
+		p.found(fakeLog{1}, l)
+		if p.chain != want {
 			t.Errorf("a backup of decree %d: %+v, want %+v", decree, p.chain, want)
 		}
 	}
@@ -115,7 +121,8 @@ func TestForcedPrimaryEndsAChainThatLeadsToLostWrites(t *testing.T) {
 		p := splitPart(0, 2)
 		p.SplitAt = 0
 		p.Mark(fakeLog{1}, p.GPID, 4000, 30, 0)
-		if p.found(fakeLog{1}, lookup{chain: old, last: format.Span{First: 1, Last: 20}, checkpoints: []format.Base{backup}}); p.chain != want {
+		p.found(fakeLog{1}, lookup{chain: old, last: format.Span{First: 1, Last: 20}, checkpoints: []format.Base{backup}})
+		if p.chain != want {
 			t.Errorf("a backup %+v: %+v, want %+v", backup, p.chain, want)
 		}
 	}

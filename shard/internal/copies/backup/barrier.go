@@ -70,7 +70,8 @@ func (c *Checkpoints) tickGates() {
 	now := c.Host.Now()
 	for id, g := range c.gates {
 		g.Tick(g.view(now))
-		if g.apply(); g.Idle(now) {
+		g.apply()
+		if g.Idle(now) {
 			delete(c.gates, id)
 		}
 	}

@@ -29,7 +29,8 @@ type slotTable map[uint32][]byte
 func hadTransactions(store engine.Store) (bool, error) {
 	var get engine.GetBatch
 	get.Add(engine.TransactionKey(txn.Directory(0).Slot))
-	if store.MultiGet(&get, engine.TierAll); get.Outcome(0) == engine.Failed {
+	store.MultiGet(&get, engine.TierAll)
+	if get.Outcome(0) == engine.Failed {
 		return false, get.Err(0)
 	}
 	return get.Outcome(0) == engine.Found, nil

@@ -213,7 +213,8 @@ func TestRestoreKeepsOpenTransactions(t *testing.T) {
 			}
 			got, err := s.restore(target, c.until, clusterversion.Latest)
 			slices.SortFunc(got, bytes.Compare)
-			if slices.SortFunc(want, bytes.Compare); err != nil || !slices.EqualFunc(got, want, bytes.Equal) {
+			slices.SortFunc(want, bytes.Compare)
+			if err != nil || !slices.EqualFunc(got, want, bytes.Equal) {
 				t.Errorf("%s, into %v: %v\n got %q\nwant %q", name, target, err, got, want)
 			}
 		}

@@ -82,7 +82,8 @@ func (s *Server) restoring(g proto.GPID, active bool) {
 func (s *Server) ended(g proto.GPID, tag string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.begun[g] = tag; tag == "" {
+	s.begun[g] = tag
+	if tag == "" {
 		delete(s.begun, g)
 	}
 }

@@ -35,10 +35,12 @@ func TestStagingAgesBySweepsNotByFileTimes(t *testing.T) {
 	if !survives(life) {
 		t.Fatal("removed too early")
 	}
-	if s.restoring(g, true); !survives(2 * life) {
+	s.restoring(g, true)
+	if !survives(2 * life) {
 		t.Fatal("removed while in use")
 	}
-	if s.restoring(g, false); !survives(life) || survives(1) {
+	s.restoring(g, false)
+	if !survives(life) || survives(1) {
 		t.Error("its age does not count from its last use")
 	}
 }

@@ -139,7 +139,8 @@ func (c *keyChecker) compare(tx *keystore.Tx, k *loadedKey) error {
 // lookUp compares the first n keys with the replica, and forgets them.
 func (m *member) lookUp(ctx context.Context, c *keyChecker, n int) error {
 	keys := c.keys[:n]
-	if c.keys = slices.Clone(c.keys[n:]); c.empty {
+	c.keys = slices.Clone(c.keys[n:])
+	if c.empty {
 		return nil
 	}
 	return m.server.o.Replicas.Read(ctx, m.order.GPID, func(r *Replica) error {

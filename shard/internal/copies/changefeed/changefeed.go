@@ -150,7 +150,8 @@ func (c *call) look() {
 		c.wait(now)
 		return
 	case position:
-		if c.Next = visible + 1; c.WaitMS == 0 {
+		c.Next = visible + 1
+		if c.WaitMS == 0 {
 			c.until = now
 		}
 	case c.Next > committed+1:
@@ -187,7 +188,8 @@ func (c *call) hasEarlierTransactions(now int64) bool {
 // wait polls again. At the deadline it refuses the request, so that the client retries: an empty
 // answer would report the end of the log.
 func (c *call) wait(now int64) {
-	if f := c.feed; now < c.until {
+	f := c.feed
+	if now < c.until {
 		f.Loop.After(pollPause, c.look)
 	} else {
 		f.Replies.Fail(&c.Call, proto.ErrInvalidState)

@@ -103,14 +103,16 @@ func TestGapAndFailure(t *testing.T) {
 	pos.streams[3].restUntil = 0
 	r := Begin(fakeLog{1}, d, &proto.AppInfo{}, 1, 300, []Part{part(pos, 9)})
 	r.parts[0].cursor = []byte("k")
-	if r.End(400); !strings.Contains(pos.streams[3].trouble, "sent again") {
+	r.End(400)
+	if !strings.Contains(pos.streams[3].trouble, "sent again") {
 		t.Errorf("the copy goes on, and what is told is %q", pos.streams[3].trouble)
 	}
 	states := pos.States(9, 1e9)
 	if len(states) != 1 || states[0].Confirmed != -1 || states[0].Lag == 0 || !pos.Changed(states) || pos.Changed(states) {
 		t.Errorf("reported %+v", states)
 	}
-	if pos.Retain(nil); len(pos.streams) != 0 {
+	pos.Retain(nil)
+	if len(pos.streams) != 0 {
 		t.Error("a removed duplication stays")
 	}
 }
@@ -123,7 +125,8 @@ func TestReaders(t *testing.T) {
 	if pos.Announced() != 10 || !pos.Wanted(keepFor) || pos.Wanted(keepFor+1) {
 		t.Error(pos.Announced())
 	}
-	if pos.Reads(1, 30, keepFor+1); pos.Announced() != 30 {
+	pos.Reads(1, 30, keepFor+1)
+	if pos.Announced() != 30 {
 		t.Error("who stays away still counts", pos.Announced())
 	}
 	for i := range int64(2 * maxReaders) {
@@ -157,7 +160,8 @@ func TestOutbox(t *testing.T) {
 				r := q.list.Reader()
 				for range q.list.N {
 					e := r.DuplicateEntry()
-					if records++; e.ClusterID != 7 || !e.Verify || (e.Code == proto.CodeRemove) != (e.Timestamp%2 == 0) {
+					records++
+					if e.ClusterID != 7 || !e.Verify || (e.Code == proto.CodeRemove) != (e.Timestamp%2 == 0) {
 						t.Errorf("%+v", e)
 					}
 				}

@@ -64,7 +64,8 @@ func TestChangeFeedHasOnlyTheRecordsOfAStep(t *testing.T) {
 	}
 	var listed []string
 	for _, c := range resp.Changes {
-		if listed = append(listed, string(c.Key[min(2, len(c.Key)):])); c.Timestamp != m.Timestamp {
+		listed = append(listed, string(c.Key[min(2, len(c.Key)):]))
+		if c.Timestamp != m.Timestamp {
 			t.Errorf("%q is dated %d", c.Key, c.Timestamp)
 		}
 	}

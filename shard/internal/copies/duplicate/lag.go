@@ -40,7 +40,8 @@ func (r *Round) findOldest(log Log) {
 		if c.absent == "" {
 			w.since = max(w.since, cmp.Or(c.whole, c.stored))
 		}
-		if next := c.confirmed + 1; !c.copying && c.absent == "" {
+		next := c.confirmed + 1
+		if !c.copying && c.absent == "" {
 			wanted = append(wanted, mutlog.Wanted{GPID: p.GPID, Range: mutlog.Range{First: next, Last: next}})
 		}
 		r.dating.courses = append(r.dating.courses, w)

@@ -74,7 +74,8 @@ func TestLagOutlivesPrimaries(t *testing.T) {
 		if lag() != c.want || pos.Lag(9, now) != c.want {
 			t.Errorf("%s: a lag of %v, %v; want %v", c.name, lag(), pos.Lag(9, now), c.want)
 		}
-		if now += int64(time.Minute); lag() != c.want+time.Minute {
+		now += int64(time.Minute)
+		if lag() != c.want+time.Minute {
 			t.Errorf("%s: a minute later %v", c.name, lag())
 		}
 		r.Release()

@@ -48,7 +48,8 @@ func TestCopySendsOtherPartitionsKeysOnlyIfTheirWritesAreMissing(t *testing.T) {
 		p := part(&Position{}, 9)
 		p.Store, p.Partitions, p.SplitAt, p.Until = store, 4, 5, 20
 		r := Begin(fakeLog{}, &c.d, &proto.AppInfo{}, 1, 100, []Part{p})
-		if r.Read(t.Context(), 1, confirmed(1e15)); r.parts[0].err != nil || r.parts[0].copied != c.want {
+		r.Read(t.Context(), 1, confirmed(1e15))
+		if r.parts[0].err != nil || r.parts[0].copied != c.want {
 			t.Errorf("%s: %d records are sent, want %d; error %v", c.name, r.parts[0].copied, c.want, r.parts[0].err)
 		}
 	}
@@ -58,7 +59,8 @@ func TestRestartedCopyKeepsItsScope(t *testing.T) {
 	p, c := part(&Position{}, 9), &partitionStream{confirmed: 4}
 	p.Partitions, p.SplitAt = 2, 5
 	p.fillGap(c, errGap)
-	if p.fillGap(c, errGap); c.scope != 0 {
+	p.fillGap(c, errGap)
+	if c.scope != 0 {
 		t.Errorf("the scope is %d, although writes from before the split are missing", c.scope)
 	}
 }
@@ -67,7 +69,8 @@ func TestRolledBackReceiverGetsWritesFromBeforeTheSplit(t *testing.T) {
 	for reason, want := range map[error]int32{errRolledBack: 0, errTableReplaced: 2} {
 		p, c := part(&Position{}, 9), &partitionStream{confirmed: 9}
 		p.Partitions, p.SplitAt = 2, 5
-		if p.fillGap(c, reason); c.scope != want {
+		p.fillGap(c, reason)
+		if c.scope != want {
 			t.Errorf("%v: the scope is %d, want %d", reason, c.scope, want)
 		}
 	}
@@ -88,7 +91,8 @@ func TestIngestionRepeatsTheWholeCopy(t *testing.T) {
 	pos, d := &Position{}, &proto.TableDuplication{ID: 3, Copy: true, Confirmed: []proto.Decree{5}}
 	r := Begin(fakeLog{1}, d, &proto.AppInfo{}, 1, 100, []Part{part(pos, 9)})
 	pos.streams[3].whole, r.parts[0].err = 50, errIngested
-	if r.End(200); !pos.streams[3].copying || pos.streams[3].since != 0 {
+	r.End(200)
+	if !pos.streams[3].copying || pos.streams[3].since != 0 {
 		t.Errorf("%+v", pos.streams[3])
 	}
 }

@@ -77,7 +77,8 @@ func (l *guardedLink) round() {
 		var receiver Position
 		outcome := receiver.Admit(guard, l.identity, nil, 0)
 		if outcome == proto.GuardRetry {
-			if outcome = proto.GuardRolledBack; receiver.Verify(guard, l.timetags[guard.Key]) {
+			outcome = proto.GuardRolledBack
+			if receiver.Verify(guard, l.timetags[guard.Key]) {
 				outcome = receiver.Admit(guard, l.identity, nil, 0)
 			}
 		}
@@ -128,7 +129,8 @@ func TestOldReceiptStillDetectsLoss(t *testing.T) {
 	l.round()
 	l.sender = Position{}
 	l.dup.Confirmed, l.dup.Receipts = []proto.Decree{0}, map[int32]proto.DuplicationReceipt{0: old}
-	if l.round(); l.state().Confirmed >= 0 {
+	l.round()
+	if l.state().Confirmed >= 0 {
 		t.Errorf("the new primary sends nothing: %+v", l.state())
 	}
 }
@@ -137,11 +139,13 @@ func TestOldReceiptStillDetectsLoss(t *testing.T) {
 func TestWatermarksAreRenewed(t *testing.T) {
 	l := newGuardedLink(t)
 	first := l.state().Receipt.Mark
-	if l.round(); l.state().Receipt.Mark != first {
+	l.round()
+	if l.state().Receipt.Mark != first {
 		t.Error("a probe writes")
 	}
 	l.now += int64(25 * time.Hour)
-	if l.round(); l.state().Receipt.Mark < first+refreshAfter {
+	l.round()
+	if l.state().Receipt.Mark < first+refreshAfter {
 		t.Error("the watermark is not renewed after a day")
 	}
 }

@@ -129,7 +129,8 @@ func (r *Remotes) open(ctx context.Context, d *proto.TableDuplication, app *prot
 	if r.tables == nil {
 		r.tables = map[string]*clientlib.Table{}
 	}
-	if r.tables[key] = t; err != nil {
+	r.tables[key] = t
+	if err != nil {
 		delete(r.tables, key)
 	}
 	return t, err

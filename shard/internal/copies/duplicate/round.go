@@ -93,7 +93,8 @@ func Begin(log Log, d *proto.TableDuplication, table *proto.AppInfo, own uint8, 
 		case c.confirmed >= p.Committed:
 			c.markCaughtUp(now)
 			c.trouble = ""
-			if idle = true; !probe {
+			idle = true
+			if !probe {
 				continue
 			}
 		case first > c.confirmed+1 && Planted(SkipGap):

@@ -33,7 +33,8 @@ func TestSlotsAreNotDuplicated(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := Begin(fakeLog{}, &proto.TableDuplication{Copy: true, Confirmed: []proto.Decree{-1}}, &proto.AppInfo{}, 1, 100, []Part{p})
-	if r.Read(t.Context(), 1, confirmed(1e15)); r.parts[0].err != nil || r.parts[0].copied != 1 {
+	r.Read(t.Context(), 1, confirmed(1e15))
+	if r.parts[0].err != nil || r.parts[0].copied != 1 {
 		t.Errorf("%d records of the store are sent: %v", r.parts[0].copied, r.parts[0].err)
 	}
 }

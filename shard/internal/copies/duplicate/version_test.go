@@ -21,7 +21,8 @@ func TestRecordsNeedTheirVersion(t *testing.T) {
 	} {
 		var o outbox
 		o.begin(1, false)
-		if o.add(engine.AppendKey(nil, []byte("k"), []byte(c.sortKey)), &engine.Value{User: []byte(c.value)}, 1); o.needs != c.want {
+		o.add(engine.AppendKey(nil, []byte("k"), []byte(c.sortKey)), &engine.Value{User: []byte(c.value)}, 1)
+		if o.needs != c.want {
 			t.Errorf("%q = %q needs version %d, want %d", c.sortKey, c.value, o.needs, c.want)
 		}
 	}
@@ -39,7 +40,8 @@ func TestAnswersRevealTheReceiversVersion(t *testing.T) {
 		if err := q.takeVerdict(answer.Verdict); err != nil {
 			t.Fatal(err)
 		}
-		if c.note(&q, &answer); c.version.Load() != int32(want) {
+		c.note(&q, &answer)
+		if c.version.Load() != int32(want) {
 			t.Errorf("%+v: version %d, want %d", answer, c.version.Load(), want)
 		}
 	}

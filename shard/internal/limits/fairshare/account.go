@@ -133,7 +133,8 @@ func (a *Account) Ended(computes bool, now int64) { a.changeJobs(-1, computes, n
 func (a *Account) changeJobs(by int, computes bool, now int64) {
 	a.settle(now)
 	a.list()
-	if a.running += by; computes {
+	a.running += by
+	if computes {
 		a.computing += by
 	}
 }
@@ -183,7 +184,8 @@ func (f *Flow) Charge(d time.Duration) {
 
 // Began records whether a request that has begun on the loop needs a lane.
 func (f *Flow) Began(needsLane bool) {
-	if f.offLoop <<= 1; needsLane {
+	f.offLoop <<= 1
+	if needsLane {
 		f.offLoop |= 1
 	}
 }

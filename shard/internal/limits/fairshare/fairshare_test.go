@@ -59,7 +59,8 @@ func TestRestriction(t *testing.T) {
 			if a.Restricted() != c.restricted || (l.quantum == ShortQuantum) != c.restricted {
 				t.Fatalf("restricted=%v, quantum %v", a.Restricted(), l.quantum)
 			}
-			if l.flood(inUse, map[*Account]time.Duration{a: c.cost}); a.Restricted() {
+			l.flood(inUse, map[*Account]time.Duration{a: c.cost})
+			if a.Restricted() {
 				t.Error("still restricted although the other table is idle")
 			}
 		})
@@ -71,11 +72,13 @@ func TestRunningJobRestrictsBeforeItEnds(t *testing.T) {
 	noisy, quiet := l.Account(1), l.Account(2)
 	noisy.Started(true, l.now)
 	quiet.Request()
-	if l.flood(10*period, nil); !noisy.Restricted() || quiet.Restricted() {
+	l.flood(10*period, nil)
+	if !noisy.Restricted() || quiet.Restricted() {
 		t.Fatalf("restricted: noisy %v, quiet %v", noisy.Restricted(), quiet.Restricted())
 	}
 	noisy.Ended(true, l.now)
-	if l.flood(20*period, nil); noisy.Restricted() || len(l.active) > 0 {
+	l.flood(20*period, nil)
+	if noisy.Restricted() || len(l.active) > 0 {
 		t.Errorf("after the job: restricted=%v, %d active accounts", noisy.Restricted(), len(l.active))
 	}
 	if took := noisy.Stats(l.now).LaneTime; took != 10*period {
@@ -109,7 +112,8 @@ func goodput(load float64, timeout time.Duration, limited bool) float64 {
 	for arrived := int64(1); now < duration; arrived += int64(float64(service) / load) {
 		now = max(now, arrived)
 		late := now-arrived > int64(timeout)
-		if limit.observe(arrived, now, late); late || limited && limit.exceeded(arrived, now) {
+		limit.observe(arrived, now, late)
+		if late || limited && limit.exceeded(arrived, now) {
 			continue
 		}
 		if now += service; now-arrived <= int64(timeout) {
@@ -135,7 +139,8 @@ func TestWaitLimitIgnoresLongQueuesAndSingleClients(t *testing.T) {
 	for i := range int64(10_000) {
 		now := int64(time.Hour) + i*int64(time.Millisecond)
 		since := now - int64(3*time.Second)
-		if limit.observe(since, now, i%100 == 0); limit.exceeded(since, now) {
+		limit.observe(since, now, i%100 == 0)
+		if limit.exceeded(since, now) {
 			t.Fatalf("request %d is shed", i)
 		}
 	}

@@ -44,7 +44,8 @@ func TestOneClaimAtATimeMayOverdraw(t *testing.T) {
 	if !small.Resize(mib) {
 		t.Error("the overdraft has used up the room for small claims")
 	}
-	if first.Clear(); !second.Resize(30*mib) || second.Contended() {
+	first.Clear()
+	if !second.Resize(30*mib) || second.Contended() {
 		t.Error("the next claim still waits")
 	}
 	if u := b.Usage(Input); u.Held != (48+1+30)*mib {
@@ -64,7 +65,8 @@ func TestCreditsShareTheirLimit(t *testing.T) {
 	if !quiet.Reserve(Little) {
 		t.Error("borrowing has used up the room for quiet accounts")
 	}
-	if first.Release(10 * mib); !second.Reserve(10 * mib) {
+	first.Release(10 * mib)
+	if !second.Reserve(10 * mib) {
 		t.Error("a release has not repaid the credit")
 	}
 	first.Release(first.Held())
@@ -84,11 +86,13 @@ func TestWindowShrinksAsRepliesAreHeldOrExpected(t *testing.T) {
 	if got := b.Window(); got != 8*mib {
 		t.Errorf("the window is %d bytes", got)
 	}
-	if held.Add(100 * mib); b.Window() != Guaranteed {
+	held.Add(100 * mib)
+	if b.Window() != Guaranteed {
 		t.Errorf("without memory the window is %d bytes", b.Window())
 	}
 	held.Add(-held.Value())
-	if expected.Add(-expected.Value()); b.Window() != 16*mib || b.Stats().Held != 0 {
+	expected.Add(-expected.Value())
+	if b.Window() != 16*mib || b.Stats().Held != 0 {
 		t.Errorf("the window is %d bytes with %+v", b.Window(), b.Stats())
 	}
 }

@@ -109,7 +109,8 @@ func (c *Claim) setWaiting(waiting bool) {
 		return
 	}
 	kind := &c.account.budget.kinds[c.account.kind]
-	if c.waiting = waiting; waiting {
+	c.waiting = waiting
+	if waiting {
 		kind.waiting.Add(1)
 		kind.refused.Add(1)
 	} else {

@@ -128,7 +128,8 @@ func (m *replyShare) Extend(c Conn, own, bytes int) bool {
 	a := m.account(c)
 	m.add(a, -int64(own))
 	fits := m.fits(a, int64(own+bytes))
-	if m.add(a, int64(own)); fits {
+	m.add(a, int64(own))
+	if fits {
 		m.add(a, int64(bytes))
 	}
 	return fits

@@ -70,7 +70,8 @@ func TestLargeReadsAreNotOvertaken(t *testing.T) {
 	if got {
 		t.Error("room that is not there")
 	}
-	if m.Return(conn(2), 200); !got {
+	m.Return(conn(2), 200)
+	if !got {
 		t.Fatal("the large read still waits")
 	}
 	m.Return(conn(3), 5000)
@@ -179,7 +180,8 @@ func TestQueuedRepliesDoNotBlockTheEarliestRead(t *testing.T) {
 	for _, order := range []uint64{2, 1} {
 		m.Wait(&Request{Conn: conn(1), Bytes: 30 * Free, Order: order, Done: func(bool) { granted = append(granted, order) }})
 	}
-	if m.Return(conn(9), 30*Free); !slices.Equal(granted, []uint64{1}) {
+	m.Return(conn(9), 30*Free)
+	if !slices.Equal(granted, []uint64{1}) {
 		t.Errorf("the reads %v run", granted)
 	}
 }

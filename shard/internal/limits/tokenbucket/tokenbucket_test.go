@@ -17,7 +17,8 @@ func TestDebtIsRepaidAndSavingsAreBounded(t *testing.T) {
 		{2 * time.Millisecond, 2, 0}, {time.Hour, 1000, 1000}, {0, 0, 0},
 	} {
 		now += int64(step.after)
-		if b.Refill(now); b.Tokens != step.tokens {
+		b.Refill(now)
+		if b.Tokens != step.tokens {
 			t.Errorf("step %d: %d tokens, want %d", i, b.Tokens, step.tokens)
 		}
 		b.Tokens -= step.spend
@@ -39,7 +40,8 @@ func TestRefillsOfLessThanOneTokenAddUp(t *testing.T) {
 func TestLargestRateDoesNotOverflow(t *testing.T) {
 	b := Bucket{PerSecond: math.MaxInt64, Burst: math.MaxInt64}
 	for now := range int64(3) {
-		if b.Refill(now * int64(time.Second)); b.Tokens != math.MaxInt64 {
+		b.Refill(now * int64(time.Second))
+		if b.Tokens != math.MaxInt64 {
 			t.Fatalf("%d tokens", b.Tokens)
 		}
 		b.Tokens -= 1 << 20

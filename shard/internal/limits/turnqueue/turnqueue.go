@@ -118,7 +118,8 @@ func (q *Queues) readQueueOf(flow *fairshare.Flow) *readQueue {
 		}
 	}
 	queue := q.spare
-	if q.spare = nil; queue == nil {
+	q.spare = nil
+	if queue == nil {
 		queue = new(readQueue)
 	}
 	queue.flow, queue.memory = flow, q.Memory.Account(membudget.Requests, flow.Owner)
@@ -162,7 +163,8 @@ func (q *Queues) serveOldest(queue *readQueue, now int64) {
 	flow, r := queue.flow, queue.reads.At(0)
 	gone := q.Abandoned(&r.dest, r.req.Seq)
 	late := gone || r.dest.Expired(now) || now-r.since > int64(q.MaxWait)
-	switch queue.reads.EndWait(r.since, now, late); {
+	queue.reads.EndWait(r.since, now, late)
+	switch {
 	case gone:
 		flow.Charge(shedCost)
 		q.shed(flow, fairshare.Abandoned, &r.dest, &r.req)

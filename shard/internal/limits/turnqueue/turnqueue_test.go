@@ -51,7 +51,8 @@ func (h *host) read(table int32, d session.Dest, text string) {
 }
 
 func (h *host) turn() {
-	if h.EndTurn(h.now); h.pending {
+	h.EndTurn(h.now)
+	if h.pending {
 		h.pending = false
 		h.ServeReads()
 	}
@@ -76,7 +77,8 @@ func TestReadOfAnotherTablePassesTheQueue(t *testing.T) {
 	h.expect(t, "b")
 	h.turn()
 	h.expect(t, "c")
-	if h.EndTurn(h.now); h.pending || h.Memory.Usage(membudget.Requests).Held != 0 {
+	h.EndTurn(h.now)
+	if h.pending || h.Memory.Usage(membudget.Requests).Held != 0 {
 		t.Errorf("an idle loop is woken (%v) or holds %+v", h.pending, h.Memory.Usage(membudget.Requests))
 	}
 }
@@ -110,7 +112,8 @@ func TestFullQueueLeavesMemoryForOtherTables(t *testing.T) {
 	if noisy.Shed[fairshare.NoMemory] < 1000 || quiet.Queued != 1 {
 		t.Errorf("noisy %+v, quiet %+v", noisy, quiet)
 	}
-	if h.Flush(); h.Memory.Usage(membudget.Requests).Held != 0 {
+	h.Flush()
+	if h.Memory.Usage(membudget.Requests).Held != 0 {
 		t.Errorf("%+v after Flush", h.Memory.Usage(membudget.Requests))
 	}
 }
@@ -154,7 +157,8 @@ func TestProbeOfAnIdleTableRestrictsNoOtherTable(t *testing.T) {
 		h.read(1, session.Dest{}, "expensive")
 		h.flows[1].Count(time.Second)
 		h.Admit(h.flows[2], &session.Dest{}, &proto.Request{Code: code})
-		if h.EndTurn(int64(time.Second)); h.flows[1].Restricted() != want {
+		h.EndTurn(int64(time.Second))
+		if h.flows[1].Restricted() != want {
 			t.Errorf("beside %v: restricted=%v", code, !want)
 		}
 	}

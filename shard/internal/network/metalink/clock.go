@@ -26,7 +26,8 @@ func (e *timeExchange) answered(ack *proto.NodeBeaconAck) {
 		return
 	}
 	e.clock.Update(func(now clustertime.Reading, k *clustertime.Keeper) {
-		if e.meta.Heard(now, ack.Clock); fromLeader(ack) {
+		e.meta.Heard(now, ack.Clock)
+		if fromLeader(ack) {
 			k.Follow(now, ack.Clock)
 		}
 		e.unsettled = !k.Settled()

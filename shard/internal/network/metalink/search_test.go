@@ -52,7 +52,8 @@ func (m *fakeMeta) serve(conn net.Conn, number int32) {
 	for buf, greeted := make([]byte, 4096), false; ; {
 		var f proto.PeerFrame
 		n, _, err := proto.ParsePeer(in, 1<<20, &f)
-		if in = in[n:]; n == 0 && err == nil {
+		in = in[n:]
+		if n == 0 && err == nil {
 			n, err = conn.Read(buf)
 			in = append(in, buf[:n]...)
 		}
@@ -65,7 +66,8 @@ func (m *fakeMeta) serve(conn net.Conn, number int32) {
 		kind, ack := proto.PeerBeaconAck, any(&proto.NodeBeaconAck{Err: proto.ErrObjectNotFound})
 		switch leader := m.leader.Load(); {
 		case f.Kind == proto.PeerHello:
-			if m.hellos.Add(1); m.ignoresHello.Load() {
+			m.hellos.Add(1)
+			if m.ignoresHello.Load() {
 				continue
 			}
 			kind, ack, greeted = proto.PeerHelloAck, &proto.NodeHelloAck{}, true

@@ -15,7 +15,8 @@ func TestRelayPassesOnTheRemainingTime(t *testing.T) {
 	d.At, req.TimeoutMS = f.host.now, 1000
 	f.run(300 * time.Millisecond)
 	f.Ask(f.target.Address.String(), d, req)
-	if f.run(turn); len(f.target.requests) != 1 || f.target.requests[0].TimeoutMS != 700 {
+	f.run(turn)
+	if len(f.target.requests) != 1 || f.target.requests[0].TimeoutMS != 700 {
 		t.Errorf("the server got %+v", f.target.requests)
 	}
 }

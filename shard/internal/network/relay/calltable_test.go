@@ -18,7 +18,8 @@ func TestCallTableMatchesMap(t *testing.T) {
 			seq++
 			c := &call{seq: seq}
 			table.add(c)
-			if want[seq] = c; random.IntN(100) > 0 {
+			want[seq] = c
+			if random.IntN(100) > 0 {
 				short = append(short, c)
 			}
 			if len(short) > inFlight {

@@ -43,7 +43,8 @@ func (l *link) probeDetour(now int64) {
 	if via == nil {
 		return
 	}
-	if via.used = now; !via.ready() {
+	via.used = now
+	if !via.ready() {
 		d.via = nil
 		return
 	}

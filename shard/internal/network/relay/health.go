@@ -150,7 +150,8 @@ func (r *Relays) Avoid(node proto.NodeID) {
 		if l.up && r.loop.Now()-l.heard < int64(route.SuspectAfter) {
 			continue // this connection works
 		}
-		if l.avoid(); l.calls.len == 0 {
+		l.avoid()
+		if l.calls.len == 0 {
 			l.conn.Drop(errSilent)
 		} else {
 			l.reported = true

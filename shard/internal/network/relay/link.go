@@ -113,7 +113,8 @@ func (l *link) flush() {
 			return
 		}
 		l.queue[0], l.queue = nil, l.queue[1:]
-		if req := l.dequeued(c); l.relays.loop.Now() > c.until {
+		req := l.dequeued(c)
+		if l.relays.loop.Now() > c.until {
 			l.relays.abandon(c)
 		} else {
 			path.send(c, req)
@@ -238,7 +239,8 @@ func (l *link) failSent(match func(*call) bool) {
 		if !match(c) {
 			continue
 		}
-		if l.remove(c); c.To.Code.IsWrite() {
+		l.remove(c)
+		if c.To.Code.IsWrite() {
 			l.relays.fail(c, proto.ErrTimeout)
 		} else {
 			l.relays.fail(c, proto.ErrInvalidState)

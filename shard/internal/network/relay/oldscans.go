@@ -41,7 +41,8 @@ func (r *Relays) RefusesScan(d session.Dest, req *proto.Request, splitting bool,
 	if old && m.FullScan.Or(false) {
 		return false // this project's client, which asks meta before it believes that a scan is complete
 	}
-	if g := req.GPID; !splitting {
+	g := req.GPID
+	if !splitting {
 		// Go and Python clients that do not send this field know nothing of splits. The Python
 		// clients reconnect after a refresh. The Go clients never refresh, and until October 2025
 		// they rejected a fourfold partition count.

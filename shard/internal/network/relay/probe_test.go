@@ -50,7 +50,8 @@ func TestProbeTakesTheDetour(t *testing.T) {
 		f.run(5 * time.Second)
 	}
 	result := f.probe(proto.CodeUnknown)
-	if f.run(5 * time.Second); *result != nil {
+	f.run(5 * time.Second)
+	if *result != nil {
 		t.Errorf("a server that a third one reaches: %v", *result)
 	}
 }

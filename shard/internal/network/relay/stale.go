@@ -84,7 +84,8 @@ func (o *StaleSessions) replace(app int32, t *staleTable) {
 			next[a] = old
 		}
 	}
-	if next[app] = t; t == nil {
+	next[app] = t
+	if t == nil {
 		delete(next, app)
 	}
 	if len(next) == 0 {

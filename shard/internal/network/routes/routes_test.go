@@ -20,7 +20,8 @@ func TestOnlyUsedRoutesAreRefreshed(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		meta.queries.Store(0)
-		if time.Sleep(3 * lookEvery); meta.queries.Load() != 0 {
+		time.Sleep(3 * lookEvery)
+		if meta.queries.Load() != 0 {
 			t.Error("an unused table was refreshed")
 		}
 	})

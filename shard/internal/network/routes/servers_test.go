@@ -46,7 +46,8 @@ func TestRoutesFollowFailoverOfSilentServer(t *testing.T) {
 			t.Errorf("the primary is %s", primary)
 		}
 		before := meta.queries.Load()
-		if time.Sleep(time.Second); meta.queries.Load() != before {
+		time.Sleep(time.Second)
+		if meta.queries.Load() != before {
 			t.Error("the queries go on after the failover")
 		}
 	})

@@ -117,7 +117,8 @@ func (l *Link) holdMutations() {
 const deliveryChecks = 2
 
 func (l *Link) watchDelivery() {
-	if ls := l.links; l.checks == 0 {
+	ls := l.links
+	if l.checks == 0 {
 		if ls.busy = append(ls.busy, l); len(ls.busy) == 1 {
 			ls.loop.AtMultiple(linkhealth.DeliveryPeriod, ls.checkDelivery)
 		}

@@ -120,7 +120,8 @@ func (ls *Links) SetNodes(nodes []proto.PeerNode, complete bool) (replaced bool)
 		if old, known := ls.nodes[n.Node]; known && (old.Address != n.Address || old.ShardPort != n.ShardPort || old.Shards != n.Shards) {
 			ls.unlink(n.Node)
 		}
-		if old := ls.nodes[n.Node].Incarnation; n.Incarnation == 0 { // from a meta of an earlier release
+		old := ls.nodes[n.Node].Incarnation
+		if n.Incarnation == 0 { // from a meta of an earlier release
 			delete(ls.replaced, n.Node)
 		} else if old != 0 && old != n.Incarnation {
 			ls.replaced[n.Node], replaced = old, true

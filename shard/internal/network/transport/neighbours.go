@@ -54,7 +54,8 @@ type neighbours struct {
 
 // SetNodes says which other servers there are.
 func (l *Leases) SetNodes(nodes []proto.NodeID) {
-	if l.near.large.Store(len(nodes) > l.near.All); l.near.large.Load() {
+	l.near.large.Store(len(nodes) > l.near.All)
+	if l.near.large.Load() {
 		nodes = slices.DeleteFunc(nodes, func(node proto.NodeID) bool { return l.notice(node) == nil })
 		l.rounds.Add(1) // a replica may have asked about a node that was unknown then
 	}

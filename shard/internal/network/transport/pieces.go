@@ -98,7 +98,8 @@ func (l *Link) dropTransfers() {
 }
 
 func (l *Link) schedulePieces(after time.Duration) {
-	if l.countTransfers(); !l.pieces.scheduled && len(l.pieces.queue) > 0 {
+	l.countTransfers()
+	if !l.pieces.scheduled && len(l.pieces.queue) > 0 {
 		l.pieces.scheduled = true
 		l.links.loop.After(after, l.sendPieces)
 	}
@@ -121,7 +122,8 @@ func (l *Link) sendPieces() {
 			l.links.Transferring(l.key.node)
 		}
 		s.pace.written, room, pause = s.pace.written+to-t.sent, room-(to-t.sent), 0
-		if t.sent = to; to == len(t.message.Batch) {
+		t.sent = to
+		if to == len(t.message.Batch) {
 			s.finish(now)
 		}
 	}
@@ -141,7 +143,8 @@ func (l *Link) sendPiece(m *proto.ReplMessage, from, to int) error {
 // finish ends the first transfer of the queue.
 func (s *pieceSender) finish(now int64) {
 	t := s.queue[0]
-	if s.queue = slices.Delete(s.queue, 0, 1); t.sent <= largeBatch {
+	s.queue = slices.Delete(s.queue, 0, 1)
+	if t.sent <= largeBatch {
 		return
 	}
 	t.message.Batch, t.restEnd = nil, now+int64(logPatience+time.Duration(t.sent)*time.Second/logRate)

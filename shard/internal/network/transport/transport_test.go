@@ -221,7 +221,8 @@ func TestUnknownAndMoved(t *testing.T) {
 	a.do(func() { a.links.SetNodes([]proto.PeerNode{moved}, false) })
 	testenv.Eventually(t, "it arrives at the new place", func() bool { send(b.id); return arrived(c) })
 	a.do(func() {
-		if a.links.SetNodes(nil, true); len(a.links.Nodes()) != 0 {
+		a.links.SetNodes(nil, true)
+		if len(a.links.Nodes()) != 0 {
 			t.Error("a server that meta does not name any more is known")
 		}
 	})
@@ -236,7 +237,8 @@ func TestLeases(t *testing.T) {
 	testenv.Eventually(t, "both hold a lease", func() bool { return holds(a, b) && holds(b, a) })
 	b.mute.Store(true)
 	testenv.Eventually(t, "the lease from the silent one ends", func() bool { return !holds(a, b) })
-	if b.mute.Store(false); a.changes.Load() == 0 {
+	b.mute.Store(false)
+	if a.changes.Load() == 0 {
 		t.Error("nobody was told")
 	}
 	testenv.Eventually(t, "it is there again", func() bool { return holds(a, b) })

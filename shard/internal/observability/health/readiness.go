@@ -139,7 +139,8 @@ func (r *Readiness) report() {
 	if state == r.logged || state == readiness.DiskStalled {
 		return
 	}
-	if r.logged = state; state == readiness.Ready {
+	r.logged = state
+	if state == readiness.Ready {
 		r.Server.Logger.Info("server is ready")
 	} else {
 		r.Server.Logger.Warn("server is not ready", zap.Stringer("reason", state))

@@ -32,17 +32,20 @@ type contentionWatch struct {
 
 // detail notes the counters, and describes the contention if there is any.
 func (w *contentionWatch) detail(now int64, counters meter.Transactions) string {
-	if passed := now - w.since; w.since == 0 {
+	passed := now - w.since
+	if w.since == 0 {
 		w.counted, w.since = counters, now
 	} else if passed >= contentionPeriod {
 		w.recent = meter.Transactions{}
 		w.recent.AddGrowth(counters, w.counted)
-		if w.periods++; w.recent.WaitNanos < max(uint64(passed), w.recent.Waits*slowLock) {
+		w.periods++
+		if w.recent.WaitNanos < max(uint64(passed), w.recent.Waits*slowLock) {
 			w.periods = 0
 		}
 		w.counted, w.since = counters, now
 	}
-	if r := w.recent; w.periods >= 2 {
+	r := w.recent
+	if w.periods >= 2 {
 		mean := time.Duration(r.WaitNanos / max(r.Waits, 1)).Round(time.Millisecond)
 		return fmt.Sprintf("%d waits for locks of %v on average, %d timeouts, %d failed conditions", r.Waits, mean, r.Timeouts, r.ConditionsFailed)
 	}

@@ -49,7 +49,8 @@ func TestSamplingDoesNotRepeatItself(t *testing.T) {
 	}
 	total := 0
 	for place, n := range places {
-		if total += n; n > 4*rounds/perSample {
+		total += n
+		if n > 4*rounds/perSample {
 			t.Errorf("place %d is counted %d times in %d", place, n, rounds)
 		}
 	}
@@ -81,10 +82,12 @@ func TestDetectionEnds(t *testing.T) {
 	for i := range 1000 {
 		h.Count(engine.AppendKey(nil, fmt.Append(nil, "k", i), nil))
 	}
-	if h.Look(2); !h.Detection().Running || h.Detection().Found {
+	h.Look(2)
+	if !h.Detection().Running || h.Detection().Found {
 		t.Errorf("after even requests: %+v", h.Detection())
 	}
-	if h.Look(1 + int64(LongestDetection) + 1); h.Detection().Running || h.found.sample != nil {
+	h.Look(1 + int64(LongestDetection) + 1)
+	if h.Detection().Running || h.found.sample != nil {
 		t.Errorf("after its time: %+v", h.Detection())
 	}
 }

@@ -60,7 +60,8 @@ func TestHungLoopIsNoticed(t *testing.T) {
 		Shards: []Shard{
 			{Loop: idle{}, Ask: func(s *Snapshot) error { s.Done(); return nil }},
 			{Loop: idle{}, Ask: func(s *Snapshot) error {
-				if held = s; !hangs {
+				held = s
+				if !hangs {
 					s.Done()
 				}
 				return nil

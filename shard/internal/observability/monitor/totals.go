@@ -190,7 +190,8 @@ type expiringEntry[V any] struct {
 func (m *expiring[K, V]) touch(key K, now int64) *V {
 	e := (*m)[key]
 	if e == nil {
-		if e = new(expiringEntry[V]); *m == nil {
+		e = new(expiringEntry[V])
+		if *m == nil {
 			*m = expiring[K, V]{}
 		}
 		(*m)[key] = e

@@ -115,7 +115,8 @@ func TestNoCounterFalls(t *testing.T) {
 	highest := metrictest.Counters{}
 	for round := range 120 {
 		g := proto.GPID{App: 1 + r.Int32N(3), Part: r.Int32N(4)}
-		switch other := 1 + r.Int32N(3); r.IntN(4) {
+		other := 1 + r.Int32N(3)
+		switch r.IntN(4) {
 		case 0:
 			s.names[g.App], s.names[other] = s.names[other], s.names[g.App]
 		case 1:

@@ -129,7 +129,8 @@ func (fs *failures) problems(copies map[proto.NodeID][]string) (list []proto.Pro
 }
 
 func (f *failure) problem(waiting []string) proto.Problem {
-	switch why := cause(f.err); f.kind {
+	why := cause(f.err)
+	switch f.kind {
 	case copyPort:
 		detail := fmt.Sprintf("cannot use the copy port %s: %s", f.address, why)
 		if len(waiting) > 0 {

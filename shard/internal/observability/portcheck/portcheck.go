@@ -138,7 +138,8 @@ func (c *Checker) Run(ctx context.Context, s Server, interval time.Duration) {
 			return
 		}
 		c.result.Store(next)
-		if pause = interval; r.failures.unconfirmed() || !r.stuckSince.IsZero() {
+		pause = interval
+		if r.failures.unconfirmed() || !r.stuckSince.IsZero() {
 			pause /= retriesPerInterval
 		}
 	}

@@ -154,7 +154,8 @@ func TestFailureNamesTheAddressAndTheCause(t *testing.T) {
 			c.is("with one fault", readiness.Ready)
 			c.after(time.Hour, func() {})
 			c.after(DefaultInterval, func() { clear(c.faults) })
-			if c.lists(); c.logs.Len() != 2 {
+			c.lists()
+			if c.logs.Len() != 2 {
 				t.Errorf("want a line for the fault and for its end, got %v", c.logs.All())
 			}
 		})
@@ -181,7 +182,8 @@ func TestRestartsAndOutagesRaiseNoAlarm(t *testing.T) {
 			for range 20 {
 				c.after(7*time.Second, func() { everyFewSeconds(c) })
 			}
-			if c.is(name, readiness.Ready); c.logs.Len() > 0 {
+			c.is(name, readiness.Ready)
+			if c.logs.Len() > 0 {
 				t.Errorf("%s: %v", name, c.logs.All())
 			}
 		})
@@ -212,7 +214,8 @@ func TestServerThatCannotForwardWithdrawsUnlessAllWould(t *testing.T) {
 		simulate(t, peers, func(c *cluster) {
 			c.after(DefaultInterval, func() { c.primaries = []string{"s0", "s1"} })
 			c.after(DefaultInterval, func() { c.faults["*:1"] = timedOut })
-			if c.is("at first", readiness.Ready); c.Forwarded() {
+			c.is("at first", readiness.Ready)
+			if c.Forwarded() {
 				t.Error("the peers are not warned before the server withdraws")
 			}
 			c.after(detection, func() {})

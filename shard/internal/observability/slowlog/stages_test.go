@@ -12,7 +12,8 @@ func TestStallsAreNotBlamedOnOthers(t *testing.T) {
 		{Queue: 900, Log: 50, Peers: 1000_000}: {Loop: 7, Queue: 900, Log: 50, Peers: 1000_000},
 	} {
 		got := before
-		if got.SeparateStalls(7, 0, stalled); got != want {
+		got.SeparateStalls(7, 0, stalled)
+		if got != want {
 			t.Errorf("%+v became %+v, want %+v", before, got, want)
 		}
 	}

@@ -226,7 +226,8 @@ func (q *Queues[C]) WakeAll(now int64) {
 func (q *Queues[C]) Sweep(now int64) {
 	for key, lines := range q.keys {
 		for id, line := range lines {
-			if q.sweep(line, now); line.order.Len() == 0 {
+			q.sweep(line, now)
+			if line.order.Len() == 0 {
 				delete(lines, id)
 				q.bytes -= entryBytes + len(key) + len(id.name)
 			}

@@ -32,7 +32,8 @@ func (r *recorder) wait(waiter int64, queue string, tried bool) {
 
 func (r *recorder) woken(want ...int64) {
 	r.t.Helper()
-	if slices.Sort(r.ready); !slices.Equal(r.ready, want) {
+	slices.Sort(r.ready)
+	if !slices.Equal(r.ready, want) {
 		r.t.Fatalf("woken: %v, want %v", r.ready, want)
 	}
 	r.ready = nil
@@ -81,7 +82,8 @@ func TestMemoryIsBounded(t *testing.T) {
 			t.Fatal("no waiter is refused")
 		}
 	}
-	if r.Sweep(int64(Grace)); !r.Empty() || r.bytes != 0 {
+	r.Sweep(int64(Grace))
+	if !r.Empty() || r.bytes != 0 {
 		t.Errorf("%d bytes are left of silent waiters", r.bytes)
 	}
 }

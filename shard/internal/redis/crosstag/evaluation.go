@@ -73,7 +73,8 @@ func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
 	e.env, e.work = *env, smallWorks.Get().(*redis.Work)
 	e.env.Watches, e.env.KeyCache, e.env.TracksExpiry = nil, keycache.Cache{}, tracksExpiry
 	w := e.work
-	if w.Env = &e.env; now > w.Now() {
+	w.Env = &e.env
+	if now > w.Now() {
 		e.env.NowEpoch, e.env.NowMillis = engine.EpochSeconds(1000*now), uint16(now%1000)
 	}
 	w.Store, w.ReadOnly, w.Most = &e.cache, !e.write, keystore.MaxRecords
@@ -104,7 +105,8 @@ func (e *evaluation) runOnLoop() bool {
 	e.load()
 	w := e.work
 	w.Tier, w.Budget = engine.TierCache, loopBudget
-	if w.Evaluate(e.request); w.Blocked {
+	w.Evaluate(e.request)
+	if w.Blocked {
 		return false
 	}
 	e.collect()
@@ -136,7 +138,8 @@ func (e *evaluation) run(pause func(struct{}) bool) {
 	for range maxTrials {
 		misses := e.misses
 		w.Repeat(w)
-		if w.Evaluate(e.request); !w.Blocked || e.misses == misses {
+		w.Evaluate(e.request)
+		if !w.Blocked || e.misses == misses {
 			break
 		}
 	}

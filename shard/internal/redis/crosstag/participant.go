@@ -74,7 +74,8 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	}
 	d := decoder{rest: payload[1:]}
 	kind := d.number()
-	switch s.outline = kind == kindOutline; kind {
+	s.outline = kind == kindOutline
+	switch kind {
 	case kindRehearse, kindOutline:
 		s.rehearse(work, d.rest, &h)
 	case kindFetch:
@@ -85,7 +86,8 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	default:
 		work.Native(0, func() bool { return false })
 	}
-	if h.put(s.result); len(s.result) > maxReused {
+	h.put(s.result)
+	if len(s.result) > maxReused {
 		return s.result, access
 	}
 	return bytes.Clone(s.result), access
@@ -157,7 +159,8 @@ func (s *source) fetchForRehearsal(q query) (engine.Outcome, error) {
 func (s *source) fetchAll(work *redis.Work, d *decoder) (keep bool) {
 	s.now = min(s.now, uint32(d.number()))
 	for d.more() && !work.Stopped() {
-		if q := d.query(); !d.failed {
+		q := d.query()
+		if !d.failed {
 			outcome, err := s.answer(&q)
 			stopUnlessFound(work, outcome, err)
 			work.Spent += len(s.list) // the limits of a query keep it short enough for the loop
@@ -168,7 +171,8 @@ func (s *source) fetchAll(work *redis.Work, d *decoder) (keep bool) {
 
 // answer appends the entry for a query to the result. Found means success.
 func (s *source) answer(q *query) (engine.Outcome, error) {
-	if s.list = s.list[:0]; q.rows > 0 {
+	s.list = s.list[:0]
+	if q.rows > 0 {
 		return s.answerRange(*q)
 	}
 	outcome, value, inFlight := engine.NotFound, []byte(nil), false

@@ -62,7 +62,8 @@ func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
 		if err != nil || n == 0 {
 			break
 		}
-		if rest = rest[n:]; len(parser.Words) > 0 {
+		rest = rest[n:]
+		if len(parser.Words) > 0 {
 			scriptWrites = p.add(parser.Words, write) || scriptWrites
 		}
 	}
@@ -72,7 +73,8 @@ func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
 		for i := range s.locks { // a script may write any key of the request
 			s.locks[i].Write = s.locks[i].Write || scriptWrites
 		}
-		if tags += len(s.locks); !p.readsStrings && s.rehearsal != nil {
+		tags += len(s.locks)
+		if !p.readsStrings && s.rehearsal != nil {
 			s.rehearsal[1] = kindOutline
 		}
 	}

@@ -90,7 +90,8 @@ func (r *records) loadSpan(d *decoder) {
 	if *set == nil {
 		*set = map[string][]*span{}
 	}
-	if hash := view(hashKeyOf(s.lower)); !d.failed {
+	hash := view(hashKeyOf(s.lower))
+	if !d.failed {
 		(*set)[hash] = fillGaps((*set)[hash], s)
 	}
 }

@@ -68,7 +68,8 @@ func TestRecordsEqualTheStoreWithItsWritesInFlight(t *testing.T) {
 			var gets engine.GetBatch
 			key := rawKey(random.IntN(100))
 			gets.Add(key)
-			if s.cache.MultiGet(&gets, engine.TierAll); !bytes.Equal(gets.Value(0), sum[string(key)]) {
+			s.cache.MultiGet(&gets, engine.TierAll)
+			if !bytes.Equal(gets.Value(0), sum[string(key)]) {
 				t.Fatalf("seed %d: %q is %q, want %q", seed, key, gets.Value(0), sum[string(key)])
 			}
 			from := random.IntN(100)

@@ -152,12 +152,14 @@ func (r *rig) read(parts []txn.Part) {
 	r.clock += int64(r.roundTime)
 	for i := range parts {
 		part := &parts[i]
-		if part.Result = nil; len(part.More) == 0 {
+		part.Result = nil
+		if len(part.More) == 0 {
 			continue
 		}
 		w := r.work(part.Range.Index)
 		var access *redis.Access
-		if part.Result, access = Read(w, part.More); w.Err != nil || !w.Idle() {
+		part.Result, access = Read(w, part.More)
+		if w.Err != nil || !w.Idle() {
 			r.t.Fatalf("a read has failed or written: %v", w.Err)
 		}
 		NoteCompaction(part.More, part.Result, r.dropped)
@@ -202,7 +204,8 @@ func flush(t testing.TB, w *redis.Work, store *mem.Store) {
 	t.Helper()
 	var b engine.BatchBuilder
 	w.Env.TimestampUS++
-	if w.Flush(&b); w.Err != nil {
+	w.Flush(&b)
+	if w.Err != nil {
 		t.Fatal(w.Err)
 	} else if !w.Idle() {
 		if err := store.Apply(store.AppliedDecree()+1, b.Bytes()); err != nil {

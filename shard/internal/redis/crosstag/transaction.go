@@ -130,7 +130,8 @@ func (t *Transaction) releaseWorker(a *attempt) {
 func (t *Transaction) offLoop(a *attempt, work, then func()) {
 	a.running = true
 	t.Host.Run(a.worker != nil, work, func() {
-		if a.running = false; t.attempt == a {
+		a.running = false
+		if t.attempt == a {
 			then()
 		} else {
 			t.abandon(a)

@@ -277,7 +277,8 @@ func TestCancelEndsAPausedEvaluation(t *testing.T) {
 		}
 		return paused == nil
 	}
-	if r.do("RENAME many other"); paused == nil {
+	r.do("RENAME many other")
+	if paused == nil {
 		t.Fatal("the evaluation has not paused")
 	}
 	if _, running := paused.next(); running || paused.work != nil {

@@ -39,7 +39,8 @@ func newCounters() Counters {
 func (c *Counters) CountRate(commands, now int64) {
 	if now >= c.secondEnds {
 		const second = int64(time.Second)
-		if c.lastSecond = c.thisSecond; now >= c.secondEnds+second {
+		c.lastSecond = c.thisSecond
+		if now >= c.secondEnds+second {
 			c.lastSecond = 0
 		}
 		c.thisSecond, c.secondEnds = 0, now-now%second+second
@@ -143,7 +144,8 @@ func (l *Loop) resetStats() {
 	clear(l.errors)
 	l.connections, l.InputBytes, l.OutputBytes = 0, 0, 0
 	l.Keyspace.Hits, l.Keyspace.Misses, l.Keyspace.Expired = 0, 0, 0
-	if h := &l.Server.history; l.first {
+	h := &l.Server.history
+	if l.first {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.latest, h.ended = nil, Totals{}

@@ -101,7 +101,8 @@ func (c *Cluster) count(at tableAt, calls int) {
 		c.unawaited = map[tableAt]int{}
 	}
 	before := c.unawaited[at]
-	if c.unawaited[at] = before + calls; before+calls == 0 {
+	c.unawaited[at] = before + calls
+	if before+calls == 0 {
 		delete(c.unawaited, at)
 	}
 	if max(before, before+calls) == maxUnawaited {
@@ -197,7 +198,8 @@ func (b *broadcast) answered(address string, r *Result) {
 		return
 	}
 	b.sum.Add(r)
-	if delete(b.awaited, address); len(b.awaited) == 0 {
+	delete(b.awaited, address)
+	if len(b.awaited) == 0 {
 		if b.cancel != nil {
 			b.cancel()
 		}

@@ -237,7 +237,8 @@ func (h *Hub) Subscribe(s *Subscriber, kind Kind, name, table string) {
 	of := h.subscribers[kind][name]
 	if of == nil {
 		of = &subscribers{set: map[*Subscriber]struct{}{}}
-		if h.subscribers[kind][name] = of; kind == Pattern {
+		h.subscribers[kind][name] = of
+		if kind == Pattern {
 			h.patterns = nil
 		}
 	}
@@ -254,8 +255,10 @@ func (h *Hub) Unsubscribe(s *Subscriber, kind Kind, name string) {
 	delete(s.names[kind], name)
 	of := h.subscribers[kind][name]
 	of.listed = nil
-	if delete(of.set, s); len(of.set) == 0 {
-		if delete(h.subscribers[kind], name); kind == Pattern {
+	delete(of.set, s)
+	if len(of.set) == 0 {
+		delete(h.subscribers[kind], name)
+		if kind == Pattern {
 			h.patterns = nil
 		}
 	}

@@ -63,7 +63,8 @@ func (s *search) advance(h *Hub, result *Result, steps *int) progress {
 		return finished
 	}
 	if !s.begun && *steps > 0 {
-		if s.begun, s.names = true, q.Names; q.List {
+		s.begun, s.names = true, q.Names
+		if q.List {
 			s.names = slices.Collect(maps.Keys(h.subscribers[q.Kind]))
 			*steps -= visitSteps * len(s.names)
 		}

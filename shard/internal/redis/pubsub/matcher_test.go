@@ -100,7 +100,8 @@ func TestCostlyPatternsMissNoMessage(t *testing.T) {
 		h := newTestHub()
 		r, request := h.subscribe("t", format, patterns), messages("t", 1, 65_000)
 		request.Events[0].Name[64_999] = 'b'
-		if h.handle(request); len(r.got) != 1+patterns {
+		h.handle(request)
+		if len(r.got) != 1+patterns {
 			t.Errorf("%d of %d patterns have matched", len(r.got), 1+patterns)
 		}
 	}
@@ -115,7 +116,8 @@ func TestCostlyMessagesDelayOnlyTheirTable(t *testing.T) {
 		h.Handle(r, func(*Result) { order = append(order, i) })
 	}
 	h.nextTurn()
-	if h.nextTurn(); len(quiet.got) != 1 || len(order) != 1 {
+	h.nextTurn()
+	if len(quiet.got) != 1 || len(order) != 1 {
 		t.Errorf("after two turns, requests %v have ended", order)
 	}
 	for h.timer != nil {
@@ -135,7 +137,8 @@ func TestFloodIsReportedAndBounded(t *testing.T) {
 	var last *Result
 	for range requests {
 		h.Handle(messages("t", 1, 65_000), func(r *Result) {
-			if last = r; r.Incomplete {
+			last = r
+			if r.Incomplete {
 				dropped++
 			} else if r.Behind {
 				behind++

@@ -76,7 +76,8 @@ func (h *fakeHost) After(_ time.Duration, fn func()) func() {
 // answer answers the oldest call to a server with a number of receivers, or fails it if that is 0.
 func (h *fakeHost) answer(address string, receivers int64) {
 	done := h.calls[address][0]
-	if h.calls[address] = h.calls[address][1:]; receivers == 0 {
+	h.calls[address] = h.calls[address][1:]
+	if receivers == 0 {
 		done(nil)
 	} else {
 		done(proto.AppendResult(nil, &Result{Counts: []int64{receivers}}))
@@ -116,7 +117,8 @@ func TestTableIsCongestedWhileAServerIsBehind(t *testing.T) {
 	}{{true, true, 0}, {false, false, 0}, {true, false, behindFor}} {
 		c.Broadcast(&Request{Table: "t"}, nil)
 		h.calls["a"][i](proto.AppendResult(nil, &Result{Behind: step.behind}))
-		if h.now += int64(step.later); c.Congested("t") != step.congested || c.Congested("other") {
+		h.now += int64(step.later)
+		if c.Congested("t") != step.congested || c.Congested("other") {
 			t.Errorf("step %d: congested: %v, another table: %v", i, c.Congested("t"), c.Congested("other"))
 		}
 	}
@@ -129,7 +131,8 @@ func TestBacklogOfATableDoesNotHideAServerFromOthers(t *testing.T) {
 	h.timer()
 	var count int64
 	c.Broadcast(&Request{Table: "quiet"}, func(r *Result) { count = r.Count(0) })
-	if h.calls["a"][1](proto.AppendResult(nil, &Result{Counts: []int64{10}})); count != 11 {
+	h.calls["a"][1](proto.AppendResult(nil, &Result{Counts: []int64{10}}))
+	if count != 11 {
 		t.Errorf("%d receivers, want 11", count)
 	}
 }
@@ -140,7 +143,8 @@ func TestFailedCallDoesNotEndCongestion(t *testing.T) {
 	c.Broadcast(&Request{Table: "t"}, nil)
 	c.Broadcast(&Request{Table: "t"}, nil)
 	h.calls["a"][0](proto.AppendResult(nil, &Result{Behind: true}))
-	if h.calls["a"][1](nil); !c.Congested("t") {
+	h.calls["a"][1](nil)
+	if !c.Congested("t") {
 		t.Error("the table is not congested")
 	}
 }

@@ -101,7 +101,8 @@ func (h *Hub) Handle(r *Request, done func(*Result)) {
 }
 
 func (q *tableQueue) add(j job, bytes int) {
-	switch j.bytes = bytes; {
+	j.bytes = bytes
+	switch {
 	case len(q.jobs) == 0: // it has begun
 		q.memory.Force(bytes)
 	case q.memory.Held()+bytes > maxQueueBytes:
@@ -135,7 +136,8 @@ func (h *Hub) runSlice() {
 			pause = 0
 		}
 		q.account.Writes.Charge(time.Duration(before-steps) * stepTime)
-		if h.queues = slices.Delete(h.queues, 0, 1); len(q.jobs) > 0 {
+		h.queues = slices.Delete(h.queues, 0, 1)
+		if len(q.jobs) > 0 {
 			h.queues = append(h.queues, q)
 		}
 	}

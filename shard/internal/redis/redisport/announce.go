@@ -53,7 +53,8 @@ func (e Endpoint) announced(base, baseHost string, resolve func(string) []netip.
 		ips := resolve(baseHost)
 		shared = len(ips) == 0 || slices.ContainsFunc(ips, same)
 	}
-	if own.Host = sentinel.DefaultHost(own.Host); shared {
+	own.Host = sentinel.DefaultHost(own.Host)
+	if shared {
 		own.Host = baseHost
 	}
 	return own

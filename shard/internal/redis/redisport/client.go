@@ -49,7 +49,8 @@ type Client struct {
 func (r *Client) Open(p *Port, b *Broker, replies *session.Replies, s *loop.Session, host redisserver.Host) {
 	*r = Client{Session: s, State: s.State.(*session.State), port: p, replies: replies, broker: b, auth: b.Auth}
 	r.sentinel = p.config.Sentinel.accepted(s)
-	if r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64()); r.sentinel {
+	r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64())
+	if r.sentinel {
 		r.Conn.RestrictToSentinel()
 	}
 	s.AllowHalfClose(r.Conn)

@@ -39,7 +39,8 @@ func (c Caches) Committed(m *writepath.Mutation, nowMillis int64) {
 	var from, to int32 // the records of the latest writes that tracking knows nothing else about
 	for i := range m.Ops {
 		op := &m.Ops[i]
-		if to = max(to, op.End); op.Access == nil {
+		to = max(to, op.End)
+		if op.Access == nil {
 			continue
 		}
 		a := op.Access
@@ -71,7 +72,8 @@ func (c Caches) changed(by proto.Tracker, batch []byte, from, to int32, begunMil
 		if found && !bytes.Equal(name, key) {
 			own, deadline = c.Changed(by, key, deadline) || own, 0
 		}
-		if key, found = name, true; record.Delete || !c.Broadcasts() {
+		key, found = name, true
+		if record.Delete || !c.Broadcasts() {
 			continue
 		}
 		if v, err := engine.ParseValue(engine.DataV1, record.Value); err == nil {

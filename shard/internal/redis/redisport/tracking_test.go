@@ -36,13 +36,15 @@ func TestExpiryBeforeCommitIsReported(t *testing.T) {
 			c.write(&m.Builder)
 			m.Ops = []writepath.Op{{End: int32(m.Builder.Len())}}
 			caches.Serve(&poll, 0, count)
-			if caches.Committed(m, committedMillis); invalidations != 1 {
+			caches.Committed(m, committedMillis)
+			if invalidations != 1 {
 				t.Fatalf("%d invalidations for the write, want 1", invalidations)
 			}
 
 			invalidations = 0
 			caches.Serve(&poll, 0, count)
-			if caches.Sweep(0, committedMillis, true); invalidations != c.expiries {
+			caches.Sweep(0, committedMillis, true)
+			if invalidations != c.expiries {
 				t.Errorf("%d invalidations for the expiry, want %d", invalidations, c.expiries)
 			}
 		})

@@ -125,7 +125,8 @@ func (c *Chooser) SetNodes(nodes []proto.PeerNode, complete bool) {
 		return
 	}
 	before := c.all
-	if c.ranked = nil; complete {
+	c.ranked = nil
+	if complete {
 		c.all = map[proto.NodeID]*candidate{c.self.Node: c.self}
 	}
 	for _, n := range nodes {
@@ -147,7 +148,8 @@ func (c *Chooser) SetNodes(nodes []proto.PeerNode, complete bool) {
 		if next.Redis == nil && c.OldReleases {
 			next.Redis = c.assumedOffer(n.Address)
 		}
-		if c.all[n.Node] = next; next.Redis == nil || !n.Address.IsValid() {
+		c.all[n.Node] = next
+		if next.Redis == nil || !n.Address.IsValid() {
 			delete(c.all, n.Node)
 		}
 	}

@@ -83,7 +83,8 @@ func (c *cluster) run(d time.Duration) {
 				m.SetNodes(nodes, true)
 			}
 			m.Observe(Observation{Now: int64(c.now), Time: c.now.Microseconds() + m.skew, State: m.state, Contact: c.contactsOf(m)})
-			if offer := m.Offer(); !c.metaDown {
+			offer := m.Offer()
+			if !c.metaDown {
 				m.listed.Redis = &offer
 			}
 		}

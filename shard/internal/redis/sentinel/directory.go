@@ -29,7 +29,8 @@ func (c *Chooser) Directory() *Directory {
 	d := &Directory{byNative: make(map[string]*Member, len(c.all))}
 	for _, s := range c.all {
 		m := &Member{Server: s.server(), Native: s.Address.String()}
-		if d.byNative[m.Native] = m; s == c.self {
+		d.byNative[m.Native] = m
+		if s == c.self {
 			d.Self = m
 		}
 		if s.Alive {

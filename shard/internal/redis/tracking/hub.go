@@ -152,7 +152,8 @@ func (c *Client) Close() {
 func (m *member) covered() bool { return m.of.confirmed >= m.version }
 
 func (m *member) rely() {
-	if m.relies = true; !m.covered() {
+	m.relies = true
+	if !m.covered() {
 		m.exposed, m.of.exposed = true, true
 	}
 }
@@ -164,7 +165,8 @@ func (m *member) flush() {
 		return
 	}
 	m.Cache.Flush()
-	if m.relies, m.exposed = false, false; m.broadcasts() {
+	m.relies, m.exposed = false, false
+	if m.broadcasts() {
 		m.rely()
 	}
 }

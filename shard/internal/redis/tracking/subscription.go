@@ -89,7 +89,8 @@ func (s *subscription) remove(m *member) {
 }
 
 func (s *subscription) addPrefixes(m *member) {
-	if m.since = s.hub.Loop.Now(); !m.broadcasts() {
+	m.since = s.hub.Loop.Now()
+	if !m.broadcasts() {
 		return
 	}
 	s.broadcasting[m] = struct{}{}
@@ -98,7 +99,8 @@ func (s *subscription) addPrefixes(m *member) {
 			s.version++
 		}
 	}
-	if m.version = s.version; s.version != s.sent && !s.soon {
+	m.version = s.version
+	if s.version != s.sent && !s.soon {
 		s.soon = true
 		s.hub.Loop.After(0, s.look)
 	}
@@ -153,7 +155,8 @@ func (s *subscription) look() {
 			s.update(l)
 		}
 	}
-	if s.confirm(); s.exposed && now-s.flushedAt >= int64(flushInterval) {
+	s.confirm()
+	if s.exposed && now-s.flushedAt >= int64(flushInterval) {
 		s.flushExposed(false)
 	}
 }
@@ -172,7 +175,8 @@ func (s *subscription) union() prefixes {
 // followRoutes starts over if the name belongs to another table now, or to other partitions.
 func (s *subscription) followRoutes() {
 	view, before := s.table.View(), s.routes
-	if s.routes, s.known = view.Map, view.Map != nil; view.Gone != proto.ErrOK {
+	s.routes, s.known = view.Map, view.Map != nil
+	if view.Gone != proto.ErrOK {
 		s.routes, s.known = nil, true
 	}
 	if m := s.routes; m == before || m != nil && before != nil && m.App == before.App && len(m.Entries) == len(before.Entries) {
@@ -201,7 +205,8 @@ func (s *subscription) primaryOf(part int) (address string, partitions int32) {
 func (s *subscription) open(part int, address string, partitions int32) {
 	s.interrupt()
 	l := &link{g: proto.GPID{App: s.routes.App, Part: int32(part)}, address: address, partitions: partitions}
-	if s.links[part], l.askedAt, l.version = l, s.hub.Loop.Now(), s.sent; address == "" {
+	s.links[part], l.askedAt, l.version = l, s.hub.Loop.Now(), s.sent
+	if address == "" {
 		s.fail(l)
 		return
 	}
@@ -261,7 +266,8 @@ func (s *subscription) fail(l *link) {
 }
 
 func (s *subscription) close(l *link) {
-	if l.failed = true; l.session != 0 {
+	l.failed = true
+	if l.session != 0 {
 		s.call(l, &Request{Operation: Close}, nil)
 	}
 }
@@ -309,7 +315,8 @@ func (s *subscription) flushExposed(onlyCovered bool) {
 	if !s.exposed {
 		return
 	}
-	if s.exposed = false; !onlyCovered {
+	s.exposed = false
+	if !onlyCovered {
 		s.flushedAt = s.hub.Loop.Now()
 	}
 	for _, m := range s.members {

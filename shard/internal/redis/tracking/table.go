@@ -75,7 +75,8 @@ func (t *Table) Serve(r *Request, now int64, reply func(*Response)) {
 		reply(&Response{Session: s.id})
 	case r.Operation == Poll && r.Received == s.answered && s.poll == nil:
 		s.poll, s.polledAt = reply, now
-		if s.acknowledged(); s.hasNews() {
+		s.acknowledged()
+		if s.hasNews() {
 			s.answer(t.acl)
 		}
 	default:
@@ -201,7 +202,8 @@ func (t *Table) evict(k *key) {
 // with a matching prefix. It returns whether the subscription of the writer is among them.
 func (t *Table) report(name string, readers []reader, writer reader, broadcast bool) (own bool) {
 	send := func(s *session, v Invalidation) {
-		if v.Key = name; s.subscription == writer.subscription {
+		v.Key = name
+		if s.subscription == writer.subscription {
 			v.Writer, own = writer.client, true
 		}
 		t.queue(s, v)
@@ -252,7 +254,8 @@ func (t *Table) AfterDelivery(subscription int64, fn func()) {
 // Deliver answers the parked polls that have invalidations. It must follow Read and Changed.
 func (t *Table) Deliver() {
 	for i, s := range t.ready {
-		if s.listed, t.ready[i] = false, nil; s.poll != nil && s.hasNews() {
+		s.listed, t.ready[i] = false, nil
+		if s.poll != nil && s.hasNews() {
 			s.answer(t.acl)
 		}
 	}

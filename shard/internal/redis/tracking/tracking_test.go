@@ -62,7 +62,8 @@ func newWorld(t *testing.T) *world {
 	}).Table("t")
 	testenv.Eventually(t, "the routes arrive", func() bool { return w.table.View().Map != nil })
 	w.client = &Client{Hub: &Hub{Loop: w}, Cache: w, ID: 1}
-	if w.client.Waits(w.table); w.pass(Interval) != "" || w.client.Waits(w.table) {
+	w.client.Waits(w.table)
+	if w.pass(Interval) != "" || w.client.Waits(w.table) {
 		t.Fatal("the session was not opened quietly")
 	}
 	return w
@@ -151,7 +152,8 @@ func TestKeysBeyondTheBudgetAreInvalidated(t *testing.T) {
 	const keys = 2000
 	invalidated := 0
 	for i := range keys {
-		if w.read(fmt.Sprint(i, strings.Repeat("k", 10_000))); i%10 == 9 {
+		w.read(fmt.Sprint(i, strings.Repeat("k", 10_000)))
+		if i%10 == 9 {
 			invalidated += len(strings.Fields(w.pass(Interval)))
 		}
 	}
@@ -163,7 +165,8 @@ func TestKeysBeyondTheBudgetAreInvalidated(t *testing.T) {
 	if !w.primary.Empty() || len(w.client.Hub.subscriptions) > 0 {
 		t.Error("the subscription has outlived its last client")
 	}
-	if w.primary.Close(); w.budget.Usage(membudget.Tracking).Held != 0 {
+	w.primary.Close()
+	if w.budget.Usage(membudget.Tracking).Held != 0 {
 		t.Errorf("still reserved: %+v", w.budget.Usage(membudget.Tracking))
 	}
 }

@@ -181,7 +181,8 @@ func TestStall(t *testing.T) {
 			break
 		}
 	}
-	if m.want("resumed", 1+more, 1+more); rounds != 3 {
+	m.want("resumed", 1+more, 1+more)
+	if rounds != 3 {
 		t.Errorf("%d rounds", rounds)
 	}
 	m.commit(1, true)
@@ -208,7 +209,8 @@ func TestStallIsBounded(t *testing.T) {
 	if n, bytes := m.shard.Gathered(); n != 0 || bytes != 0 || !m.q.Blocked() {
 		t.Errorf("%d of %d bytes count as gathered", n, bytes)
 	}
-	if m.q.Clear(); m.shard.keptBytes != 0 || m.q.Blocked() {
+	m.q.Clear()
+	if m.shard.keptBytes != 0 || m.q.Blocked() {
 		t.Errorf("%d bytes are kept of nothing", m.shard.keptBytes)
 	}
 }

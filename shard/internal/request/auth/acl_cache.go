@@ -102,7 +102,8 @@ func (c *ACLCache) Restore() {
 		path := filepath.Join(d.Path, ACLCacheFile)
 		switch b, encrypted, err := LoadACLCache(path, c.Dirs.Key()); {
 		case err == nil:
-			if plain = plain || !encrypted; newest == nil || b.Revision >= newest.Revision {
+			plain = plain || !encrypted
+			if newest == nil || b.Revision >= newest.Revision {
 				newest = b
 			}
 		case !errors.Is(err, fs.ErrNotExist) && c.Guard != nil:

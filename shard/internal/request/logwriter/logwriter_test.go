@@ -75,7 +75,8 @@ func (d *driven) end(took time.Duration) Result {
 // Records that are appended during a write share the next one.
 func TestGroupCommit(t *testing.T) {
 	d := newDriven(t)
-	if d.Start(); d.lane != nil {
+	d.Start()
+	if d.lane != nil {
 		t.Fatal("a write without records was started")
 	}
 	for range 3 {
@@ -124,11 +125,13 @@ func TestShouldHold(t *testing.T) {
 	if !d.ShouldHold() || !d.Busy() {
 		t.Error("not held while the log writes")
 	}
-	if d.usual = maxHold; d.ShouldHold() {
+	d.usual = maxHold
+	if d.ShouldHold() {
 		t.Error("held where writes take long")
 	}
 	d.usual = 0
-	if d.end(0); d.ShouldHold() || d.Busy() {
+	d.end(0)
+	if d.ShouldHold() || d.Busy() {
 		t.Error("held when it is over")
 	}
 }
@@ -175,10 +178,12 @@ func TestNoSpace(t *testing.T) {
 	if r := d.end(0); !errors.Is(r.Err, mutlog.ErrNoSpace) || !d.NoSpace() || d.Busy() || told {
 		t.Fatalf("%v, told %v", r.Err, told)
 	}
-	if d.Start(); d.lane != nil {
+	d.Start()
+	if d.lane != nil {
 		t.Error("the write is retried at once")
 	}
-	if d.Retry(); d.lane == nil {
+	d.Retry()
+	if d.lane == nil {
 		t.Fatal("it is not tried again")
 	}
 	if r := d.end(0); r.Err != nil || !told || d.NoSpace() {

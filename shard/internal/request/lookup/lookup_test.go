@@ -161,7 +161,8 @@ func TestGetsFindWhatWasWrittenLast(t *testing.T) {
 					name := strconv.Itoa(asked)
 					asked++
 					d.Add(&sources[r], []byte(key), name)
-					if expected[name] = want[id]; want[id] == "" {
+					expected[name] = want[id]
+					if want[id] == "" {
 						expected[name] = "-"
 					}
 				}
@@ -234,7 +235,8 @@ func TestLimitFollowsValues(t *testing.T) {
 		limit int
 	}{{"small", 8}, {"small", 16}, {"small", 32}, {"large", 15}, {"small", 30}} {
 		d.Add(&s, []byte(tc.key), tc.key)
-		if d.Run(1); d.Limit != tc.limit {
+		d.Run(1)
+		if d.Limit != tc.limit {
 			t.Errorf("after a %s value the limit is %d, want %d", tc.key, d.Limit, tc.limit)
 		}
 	}
@@ -243,7 +245,8 @@ func TestLimitFollowsValues(t *testing.T) {
 	}
 	d.Add(&s, []byte("cold"), "cold")
 	d.Run(1)
-	if d.lane[0].Refuse(proto.ErrBusy); d.answers["cold"] != proto.ErrBusy.String() {
+	d.lane[0].Refuse(proto.ErrBusy)
+	if d.answers["cold"] != proto.ErrBusy.String() {
 		t.Errorf("refused: %q", d.answers["cold"])
 	}
 }

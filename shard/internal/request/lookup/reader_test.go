@@ -96,7 +96,8 @@ func TestReaderAgreesWithStore(t *testing.T) {
 	const steps = 40_000
 	for step := range steps {
 		r, o := pick(rng, replicas...), &ranges[rng.IntN(len(ranges))]
-		if prefix := pick(rng, keyPrefixes...); rng.IntN(50) == 0 {
+		prefix := pick(rng, keyPrefixes...)
+		if rng.IntN(50) == 0 {
 			o.Lower, o.Upper = randomKey(rng, prefix), pick(rng, randomKey(rng, prefix), engine.AppendNext(nil, []byte(prefix)), anyKey())
 			if bytes.Compare(o.Lower, o.Upper) >= 0 {
 				o.Upper = engine.AppendNext(nil, []byte(prefix))

@@ -50,7 +50,8 @@ func (s *Source) forget() { s.store, s.tenant, s.ranges = nil, 0, 0 }
 // caches reports whether the rows of the replica's current store may be cached.
 func (s *Source) caches(rows *rowcache.Cache, store engine.Store) bool {
 	if s.allowed && s.store != store {
-		if s.forget(); store.Steady(false) {
+		s.forget()
+		if store.Steady(false) {
 			s.store, s.tenant = store, rows.Tenant()
 		}
 	}
@@ -98,7 +99,8 @@ func (s *Source) Changed(rows *rowcache.Cache, batches [][]byte, applied bool) {
 	for _, b := range batches {
 		for r := engine.ReadBatch(b); r.Next(); {
 			record := r.Record()
-			if keys[n], values[n] = record.Key, nil; applied {
+			keys[n], values[n] = record.Key, nil
+			if applied {
 				values[n] = record.Value
 			}
 			if n++; n == len(keys) {

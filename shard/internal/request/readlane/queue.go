@@ -67,7 +67,8 @@ func (q *queue) leaveIfIdle(f *flowQueue) {
 		return
 	}
 	q.flows = slices.Delete(q.flows, i, i+1)
-	if f.flow = nil; len(q.free) < maxFree {
+	f.flow = nil
+	if len(q.free) < maxFree {
 		q.free = append(q.free, f)
 	}
 }

@@ -91,7 +91,8 @@ func TestFirstJobOfATableNeverWaits(t *testing.T) {
 		if !b.Congested(&b.noisy.Reads) || b.Congested(&b.quiet.Reads) {
 			t.Errorf("heavy=%v: only the noisy table must be congested", heavy)
 		}
-		if b.finish(); len(b.ended) != 21 || b.noisy.Stats(0).Queued != 0 {
+		b.finish()
+		if len(b.ended) != 21 || b.noisy.Stats(0).Queued != 0 {
 			t.Errorf("heavy=%v: %d jobs ended, %+v", heavy, len(b.ended), b.noisy.Stats(0))
 		}
 	}
@@ -106,7 +107,8 @@ func TestLongLaneIsSharedByTime(t *testing.T) {
 	slicesOf := map[*fairshare.Account]int{}
 	for range 100 {
 		read := <-b.back
-		if read.took = time.Millisecond; read.flow.Account == b.noisy {
+		read.took = time.Millisecond
+		if read.flow.Account == b.noisy {
 			read.took *= 9
 		}
 		slicesOf[read.flow.Account]++
@@ -164,7 +166,8 @@ func TestWaitingJobsReserveMemory(t *testing.T) {
 	if s := b.noisy.Stats(0); s.Queued != 3 || s.Shed[fairshare.NoMemory] != 6 {
 		t.Errorf("%+v", s)
 	}
-	if b.finish(); budget.Usage(membudget.Requests).Held != 0 {
+	b.finish()
+	if budget.Usage(membudget.Requests).Held != 0 {
 		t.Errorf("%+v after the last job", budget.Usage(membudget.Requests))
 	}
 }
@@ -175,7 +178,8 @@ func TestContinuedWorkOutlastsTheLimitsOfAQueue(t *testing.T) {
 	b.submit(b.noisy, "waiting", true)
 	b.Submit(&clientJob{job: &job{bench: b.bench, name: "scan", left: 1}, account: b.noisy, heavy: true, continues: true})
 	b.pass(2 * maxWait)
-	if b.finish(); !slices.Equal(b.ended, []string{"waiting ERR_BUSY", "running", "scan"}) {
+	b.finish()
+	if !slices.Equal(b.ended, []string{"waiting ERR_BUSY", "running", "scan"}) {
 		t.Errorf("%q", b.ended)
 	}
 }
@@ -186,7 +190,8 @@ func TestJobThatTurnsOutHeavyLeavesTheSlicedLanes(t *testing.T) {
 	b.SubmitLong(j)
 	read := <-b.back
 	j.heavy = true
-	if read.Back(); b.heavy.running != 1 || b.long.running != 0 || len(b.longQueue.flows) != 0 {
+	read.Back()
+	if b.heavy.running != 1 || b.long.running != 0 || len(b.longQueue.flows) != 0 {
 		t.Errorf("%d heavy and %d long jobs run", b.heavy.running, b.long.running)
 	}
 	b.finish()
@@ -200,13 +205,15 @@ func TestOnlyAQueueThatLosesRequestsIsOverloaded(t *testing.T) {
 	}
 	read := <-b.back
 	read.took = time.Second
-	if read.Back(); b.Overloaded(&b.noisy.Reads, b.now.Load()) {
+	read.Back()
+	if b.Overloaded(&b.noisy.Reads, b.now.Load()) {
 		t.Error("a long queue counts as overloaded")
 	}
 	for _, j := range jobs[:20] {
 		j.gone = true
 	}
-	if b.pass(sweepInterval); !b.Overloaded(&b.noisy.Reads, b.now.Load()) || b.Overloaded(&b.quiet.Reads, b.now.Load()) {
+	b.pass(sweepInterval)
+	if !b.Overloaded(&b.noisy.Reads, b.now.Load()) || b.Overloaded(&b.quiet.Reads, b.now.Load()) {
 		t.Error("only the noisy table must be overloaded")
 	}
 	b.finish()

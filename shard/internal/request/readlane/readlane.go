@@ -313,7 +313,8 @@ func (r *Reads) wait(read *Read, q *queue) {
 	}
 	read.queue, read.waits = q, true
 	q.push(f, read)
-	if r.start(q); !read.waits {
+	r.start(q)
+	if !read.waits {
 		return
 	}
 	if first && (read.sheddable == nil || !read.sheddable.Continues()) {

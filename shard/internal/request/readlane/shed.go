@@ -57,7 +57,8 @@ func (q *queue) next(now int64, eligible func(*flowQueue) bool) *Read {
 		if read.since != 0 {
 			read.from.reads.EndWait(read.since, now, obsolete)
 		}
-		if read.since, read.waits = 0, false; !obsolete {
+		read.since, read.waits = 0, false
+		if !obsolete {
 			return read
 		}
 		q.leaveIfIdle(read.from)

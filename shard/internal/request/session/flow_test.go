@@ -52,7 +52,8 @@ func TestWritesAreEstimatedApartFromReads(t *testing.T) {
 	if r.Crowded(s, st) || st.Load() != 0 || st.flow.promised != 0 {
 		t.Errorf("writes with tiny replies count as %d reads and %d bytes", st.Load(), st.flow.promised)
 	}
-	if st.flow.arrived(1<<20, true); !r.Crowded(s, st) {
+	st.flow.arrived(1<<20, true)
+	if !r.Crowded(s, st) {
 		t.Error("writes with large replies are not limited")
 	}
 	for range 10_000 {

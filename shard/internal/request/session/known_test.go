@@ -18,7 +18,8 @@ func TestKnownSessions(t *testing.T) {
 		if known := st.Received(&proto.Request{Backup: step.backup}); known != step.known {
 			t.Errorf("request %d: known is %v", i, known)
 		}
-		if r.answered(s, step.served, false, false); st.InFlight != 0 {
+		r.answered(s, step.served, false, false)
+		if st.InFlight != 0 {
 			t.Errorf("request %d: %d are under way", i, st.InFlight)
 		}
 	}

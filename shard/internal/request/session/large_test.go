@@ -26,7 +26,8 @@ func TestStallOfTheLoopDoesNotCountAgainstAReader(t *testing.T) {
 		{5 * time.Second, lookAgain}, {100 * time.Millisecond, lookAgain + 100*time.Millisecond},
 	} {
 		now += int64(step.elapsed)
-		if timer(); time.Duration(now-st.took) != step.blamed {
+		timer()
+		if time.Duration(now-st.took) != step.blamed {
 			t.Errorf("after a turn of %v, the client has been idle for %v, want %v", step.elapsed, time.Duration(now-st.took), step.blamed)
 		}
 	}

@@ -16,7 +16,8 @@ func TestWaitingRequestsAreNoLoad(t *testing.T) {
 		st.Received(&proto.Request{Code: proto.CodeRedisWait})
 	}
 	st.Received(&proto.Request{Code: proto.CodeGet})
-	if r.answered(s, true, true, false); st.Load() != 1 || r.Waits(s, st) {
+	r.answered(s, true, true, false)
+	if st.Load() != 1 || r.Waits(s, st) {
 		t.Errorf("the load is %d of %d requests", st.Load(), st.InFlight)
 	}
 }
@@ -25,7 +26,8 @@ func TestWaitingRequestsAreNoLoad(t *testing.T) {
 func TestCancellationLeavesTheLastReadRequest(t *testing.T) {
 	st := New()
 	st.Received(&proto.Request{Code: proto.CodePut, Seq: 9})
-	if st.Received(&proto.Request{Code: proto.CodeCancel, Seq: 3}); st.LastRead != 9 {
+	st.Received(&proto.Request{Code: proto.CodeCancel, Seq: 3})
+	if st.LastRead != 9 {
 		t.Errorf("the last request that was read is %d", st.LastRead)
 	}
 }

@@ -168,7 +168,8 @@ func (r *Replies) send(c *Call, buf, result []byte, served bool) {
 			r.keepSink(buf)
 		} else {
 			size -= len(s.Out())
-			if s.SetOut(buf); result != nil {
+			s.SetOut(buf)
+			if result != nil {
 				s.Attach(result)
 			}
 		}
@@ -211,7 +212,8 @@ func frontOf(s *loop.Session) Front {
 // answered counts one request of a session as done.
 func (r *Replies) answered(s *loop.Session, served, parked, write bool) {
 	if st, ok := s.State.(*State); ok {
-		if st.InFlight--; parked {
+		st.InFlight--
+		if parked {
 			st.parked--
 		}
 		if write {
@@ -255,7 +257,8 @@ func (r *Replies) Deliver(b *Batch) {
 		if s := r.Sessions.Session(ref); s != nil {
 			before := s.Unsent()
 			if front := frontOf(s); front == nil {
-				if s.SetOut(append(s.OutFor(len(reply)), reply...)); about.result != nil {
+				s.SetOut(append(s.OutFor(len(reply)), reply...))
+				if about.result != nil {
 					s.Attach(about.result)
 				}
 			} else if len(reply) > 0 {

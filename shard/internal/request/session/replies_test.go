@@ -44,7 +44,8 @@ func TestThereAndBack(t *testing.T) {
 		if want := (Dest{Ref: loop.Ref{Slot: uint32(i), Gen: 7}, Known: i == 1, At: 42}); !ok || d != want || req.GPID.Part != i {
 			t.Fatalf("request %d: %+v for %v, want %+v", i, d, req.GPID, want)
 		}
-		switch c := (Call{Dest: d, To: req.ReplyTo()}); i {
+		c := (Call{Dest: d, To: req.ReplyTo()})
+		switch i {
 		case 0:
 			text := "result"
 			owner.Answer(&c, &text)
@@ -125,7 +126,8 @@ func TestEveryEndOfAWriteReleasesItsReservation(t *testing.T) {
 				t.Fatalf("nothing is reserved: %+v", r.Memory.Stats())
 			}
 			inMutation := queued
-			if end(r, &inMutation); r.Memory.Stats().Held != 0 {
+			end(r, &inMutation)
+			if r.Memory.Stats().Held != 0 {
 				t.Errorf("%s for shard %d: %+v", name, from, r.Memory.Stats())
 			}
 		}

@@ -98,7 +98,8 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		if m.DecodeArgs(req.Args) != nil {
 			break
 		}
-		if hashKey, _, _ := engine.SplitKey(m.Start); rrdb.WholePartition(&m) {
+		hashKey, _, _ := engine.SplitKey(m.Start)
+		if rrdb.WholePartition(&m) {
 			w = rrdb.ScanCovers(&m)
 		} else {
 			a.Locks = append(locks, txn.Lock{Hash: proto.KeyHash(hashKey)})

@@ -67,7 +67,8 @@ func (t *Primary) dropWatches() {
 
 // endWatches is called before the writes of an intent are proposed.
 func (t *Primary) endWatches(payload []byte) {
-	if t.dropWatches(); len(t.watches) == 0 {
+	t.dropWatches()
+	if len(t.watches) == 0 {
 		return
 	}
 	if crosstag.Owns(payload) {

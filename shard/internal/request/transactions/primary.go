@@ -174,7 +174,8 @@ func (s *Shard) newPrimary(r Replica, stats *Stats) *Primary {
 func (t *Primary) open(open func(txn.Host, *txn.Stats, txn.Range, uint64) *txn.Partition) {
 	old, h := t.state, &host{Primary: t, own: t.ownRange()}
 	h.state = open(h, &t.stats.Stats, h.own, rand.Uint64()|1)
-	if t.state = h.state; old != nil {
+	t.state = h.state
+	if old != nil {
 		old.Close() // its waiting requests move to the new state
 	}
 }

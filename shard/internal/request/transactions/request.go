@@ -208,7 +208,8 @@ func (p *partIndex) of(hash uint64) *txn.Part {
 		i, found = j, p.parts[j].Range == r
 	}
 	if !found {
-		if i, p.parts = len(p.parts), append(p.parts, txn.Part{Range: r}); p.at != nil {
+		i, p.parts = len(p.parts), append(p.parts, txn.Part{Range: r})
+		if p.at != nil {
 			p.at[r] = i
 		}
 	}

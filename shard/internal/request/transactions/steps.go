@@ -69,7 +69,8 @@ func (s *step) submit() {
 	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
 	var id proto.WriteID
 	if x := s.request; x != nil {
-		if call, id = x.caller().call, x.caller().id; code != proto.ErrOK {
+		call, id = x.caller().call, x.caller().id
+		if code != proto.ErrOK {
 			h.shard.Replies.Fail(&call, code)
 		}
 	}
@@ -191,7 +192,8 @@ func (s *step) AppendRecords(b *engine.BatchBuilder) {
 
 // End implements writepath.Task.
 func (s *step) End(code proto.ErrCode) {
-	if s.code = code; code == proto.ErrOK && s.precedesEvents() {
+	s.code = code
+	if code == proto.ErrOK && s.precedesEvents() {
 		s.host.shard.later(func() { s.host.replica.AfterEvents(func() { s.host.shard.later(s.finish) }) })
 	} else {
 		s.host.shard.later(s.finish)

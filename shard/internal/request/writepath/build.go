@@ -59,7 +59,8 @@ func (j *commandJob) evaluatePlain() {
 	if key, err := rrdb.AtomicKey(nil, j.code, j.args); err == nil && len(key) > 0 {
 		var gets engine.GetBatch
 		gets.Add(key)
-		if j.work.Store.MultiGet(&gets, engine.TierAll); gets.Outcome(0) == engine.Failed {
+		j.work.Store.MultiGet(&gets, engine.TierAll)
+		if gets.Outcome(0) == engine.Failed {
 			j.work.Err = gets.Err(0)
 			return
 		}

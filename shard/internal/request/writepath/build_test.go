@@ -46,7 +46,8 @@ func TestLargeWriteIsEncodedAndDigestedInALane(t *testing.T) {
 		r := newWarmReplica(t)
 		write(r)
 		r.send("rpush", "later", "element")
-		if r.w.Evaluate(); r.w.Current != nil || len(r.lane) != 1 {
+		r.w.Evaluate()
+		if r.w.Current != nil || len(r.lane) != 1 {
 			t.Fatalf("%s: the loop has encoded the write", name)
 		}
 		complete := r.w.CompleteUntil()
@@ -63,7 +64,8 @@ func TestLargeWriteIsEncodedAndDigestedInALane(t *testing.T) {
 		if at := engine.TimetagTimestamp(r.stored(counterKey).Timetag); int64(at) <= max(complete, inFlight) {
 			t.Errorf("%s: the record has the time %d, but writes were complete until %d and %d", name, at, complete, inFlight)
 		}
-		if r.finish(); !bytes.Equal(r.stored(counterKey).User, largeValue) || len(r.list("later")) != 1 {
+		r.finish()
+		if !bytes.Equal(r.stored(counterKey).User, largeValue) || len(r.list("later")) != 1 {
 			t.Errorf("%s: the value has %d bytes", name, len(r.stored(counterKey).User))
 		}
 	}

@@ -56,7 +56,8 @@ func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err 
 	}
 	work := w.workOnLoop()
 	work.Looked, work.From, work.To = gets, at, q.until
-	if work.Evaluate(&req); w.Shard.isLarge(work.Size()) {
+	work.Evaluate(&req)
+	if w.Shard.isLarge(work.Size()) {
 		work.LeaveLoop()
 	}
 	if err, done = w.endOnLoop(q, work); done {
@@ -206,7 +207,8 @@ func (w *Writer) evaluateOffLoop() {
 	}
 	q := w.Queue.At(0)
 	j := q.command
-	if j.args, j.copies = w.Queue.stableArgs(q), w.copies; j.code == proto.CodeRedisWrite {
+	j.args, j.copies = w.Queue.stableArgs(q), w.copies
+	if j.code == proto.CodeRedisWrite {
 		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
 	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
@@ -214,7 +216,8 @@ func (w *Writer) evaluateOffLoop() {
 	j.store, j.relied = w.Replica.Store(), w.appendReliance(nil, q, j.env.Now()+1)
 	j.work.Env, j.work.Store = &j.env, j.store
 	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
-	if j.identified = !q.ID.IsZero(); j.code != proto.CodeDuplicate {
+	j.identified = !q.ID.IsZero()
+	if j.code != proto.CodeDuplicate {
 		j.encoded.stamp = w.Stamp()
 	}
 	w.Queue.Reading, w.relies = true, true
@@ -291,12 +294,14 @@ func (j *commandJob) Run(limit time.Duration) bool {
 		j.runTask()
 	case j.code == proto.CodeRedisWrite:
 		j.work.Trial = limit > 0 && !j.heavy
-		if j.work.Evaluate(&j.request); j.work.Trial && j.work.Blocked {
+		j.work.Evaluate(&j.request)
+		if j.work.Trial && j.work.Blocked {
 			j.heavy = true
 			j.work.Repeat(&j.work)
 			return false
 		}
-		if j.prepareResult(); j.work.Err == nil && isLarge(j.work.Size()) {
+		j.prepareResult()
+		if j.work.Err == nil && isLarge(j.work.Size()) {
 			j.encode(j.work.Size()+min(len(j.work.Out.B), receipt.MaxReply), j.work.Flush)
 		}
 	case j.code == proto.CodeDuplicate:
@@ -338,7 +343,8 @@ func (j *commandJob) CountShed(fairshare.Reason) { j.withdrawn = true }
 // Refuse fails the queue, unless only its head has expired.
 func (j *commandJob) Refuse(code proto.ErrCode) {
 	w := j.writer
-	if w.Queue.Reading = false; !j.withdrawn {
+	w.Queue.Reading = false
+	if !j.withdrawn {
 		w.FailQueue(code)
 		return
 	}

@@ -65,15 +65,18 @@ func TestLongCommandLeavesTheLoopAndKeepsItsPlace(t *testing.T) {
 	r.send(append([]string{"rpush", "l"}, many...)...)
 	r.send("rpush", "l", "last")
 	r.w.Evaluate()
-	if r.Propose(); len(r.lane) > 0 || r.w.Queue.Len() != 2 {
+	r.Propose()
+	if len(r.lane) > 0 || r.w.Queue.Len() != 2 {
 		t.Fatalf("with a mutation in flight, %d jobs run and %d writes wait", len(r.lane), r.w.Queue.Len())
 	}
 	r.commit()
-	if r.w.Evaluate(); len(r.lane) != 1 || !r.lane[0].(readlane.Heavy).Heavy() {
+	r.w.Evaluate()
+	if len(r.lane) != 1 || !r.lane[0].(readlane.Heavy).Heavy() {
 		t.Fatal("the command was not handed to the lane for heavy jobs")
 	}
 	r.work()
-	if r.w.Evaluate(); r.w.Queue.Len() != 1 || r.w.Tracked() {
+	r.w.Evaluate()
+	if r.w.Queue.Len() != 1 || r.w.Tracked() {
 		t.Errorf("%d writes wait for the long one; its records are indexed: %v", r.w.Queue.Len(), r.w.Tracked())
 	}
 	r.finish()
@@ -97,7 +100,8 @@ func TestWriteThatTheLogCannotTakeIsRefusedAlone(t *testing.T) {
 	r.send(append([]string{"sadd", strings.Repeat("k", 60_000)}, numbers(300)...)...)
 	r.w.Evaluate()
 	r.work()
-	if r.w.Evaluate(); r.w.Current == nil || len(r.w.Current.Ops) != 1 || r.w.Current.Builder.Count() > 0 {
+	r.w.Evaluate()
+	if r.w.Current == nil || len(r.w.Current.Ops) != 1 || r.w.Current.Builder.Count() > 0 {
 		t.Errorf("the mutation is %+v, want an answer without records", r.w.Current)
 	}
 }

@@ -22,7 +22,8 @@ func (w *Writer) meetsRedisKeys(code proto.Code) bool {
 // evaluateNative is evaluateCommand for a native write.
 func (w *Writer) evaluateNative(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
 	work, native := w.workOnLoop(), &w.Shard.native
-	if work.Looked, work.From, work.To = gets, 0, 0; at >= 0 {
+	work.Looked, work.From, work.To = gets, 0, 0
+	if at >= 0 {
 		work.From, work.To = at, at+1
 	}
 	args := w.Queue.Args(q)

@@ -56,7 +56,8 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 				r.w.Evaluate()
 				r.Propose()
 			case 5:
-				if r.work(); len(r.proposed) > 0 {
+				r.work()
+				if len(r.proposed) > 0 {
 					r.commit()
 				}
 			}
@@ -74,7 +75,8 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 			":" + strconv.Itoa(len(fields)) + "\r\n": {"hlen", "hash"},
 			"*1\r\n$1\r\nm\r\n":                      {"smembers", "set"},
 		} {
-			if read.Evaluate(redisRequest(words...)); string(read.Out.B) != want {
+			read.Evaluate(redisRequest(words...))
+			if string(read.Out.B) != want {
 				t.Errorf("seed %d: %s: %q, want %q", seed, words, read.Out.B, want)
 			}
 		}

@@ -20,7 +20,8 @@ func TestOverlayAgainstAList(t *testing.T) {
 		}
 		write := func(m *Mutation) {
 			for range rng.IntN(4) {
-				if k := keys[rng.IntN(len(keys))]; rng.IntN(3) == 0 {
+				k := keys[rng.IntN(len(keys))]
+				if rng.IntN(3) == 0 {
 					m.Builder.Delete(k)
 				} else {
 					m.Builder.Put(k, 0, 0, strconv.AppendInt(nil, rng.Int64N(1000), 10))
@@ -39,7 +40,8 @@ func TestOverlayAgainstAList(t *testing.T) {
 			return rec, ok
 		}
 		for range 400 {
-			switch n := len(inFlight); rng.IntN(6) {
+			n := len(inFlight)
+			switch rng.IntN(6) {
 			case 0:
 				if n > 0 {
 					o.drop(inFlight[0])

@@ -36,7 +36,8 @@ func (p *pace) exceeded(bytes int, now int64) bool {
 // Pause makes new writes wait in the queue, or ends that. Writes whose evaluation has begun
 // continue. A full queue ends the pause, so that no write is refused because of it.
 func (w *Writer) Pause(pause bool) {
-	if w.Queue.paused = pause; !pause && w.Queue.Len() > 0 {
+	w.Queue.paused = pause
+	if !pause && w.Queue.Len() > 0 {
 		w.Replica.Pending()
 	}
 }

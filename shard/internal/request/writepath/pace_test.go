@@ -53,7 +53,8 @@ func TestPacedQueueKeepsItsLimitAcrossACommit(t *testing.T) {
 		put(1)
 	}
 	r.commit()
-	if put(1); r.w.Queue.Len() != r.w.Shard.MaxQueued+1 {
+	put(1)
+	if r.w.Queue.Len() != r.w.Shard.MaxQueued+1 {
 		t.Errorf("%d writes wait", r.w.Queue.Len())
 	}
 }

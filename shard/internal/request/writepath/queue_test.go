@@ -49,7 +49,8 @@ func TestQueueIsBounded(t *testing.T) {
 			t.Errorf("write %d is taken: %v, want %v", i, got, tc.want)
 		}
 	}
-	if q.Drop(3); q.Len() != 0 || q.Bytes() != 0 {
+	q.Drop(3)
+	if q.Len() != 0 || q.Bytes() != 0 {
 		t.Errorf("%d writes and %d bytes left", q.Len(), q.Bytes())
 	}
 	for q.Add(&session.Call{}, proto.CodePut, large[:largeArgs], 1000) {

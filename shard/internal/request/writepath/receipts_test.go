@@ -24,7 +24,8 @@ func newIdentifiedReplica(t *testing.T) *identifiedReplica {
 }
 
 func (r *identifiedReplica) Propose() {
-	if r.replica.Propose(); r.rejectNext {
+	r.replica.Propose()
+	if r.rejectNext {
 		last := len(r.proposed) - 1
 		r.w.Reject(r.proposed[last].Tokens[0])
 		r.proposed, r.rejectNext = r.proposed[:last], false

@@ -72,7 +72,8 @@ func (w *Writer) review() {
 	q := &w.Queue
 	now := q.clock()
 	maps.DeleteFunc(q.interrupted, func(_ redisClient, r refusal) bool { return r.until <= now })
-	if q.watched = false; len(q.interrupted) > 0 {
+	q.watched = false
+	if len(q.interrupted) > 0 {
 		w.watch()
 	}
 	if q.Len() == 0 {

@@ -95,7 +95,8 @@ func TestWriteExpiresOnceWhileTheQueueWaitsForALane(t *testing.T) {
 	r.set(1, 1, 50, nil)
 	r.set(1, 2, 200, nil)
 	r.w.Queue.Reading = true
-	if r.timer(); r.w.Flow.Stats(r.now).Queued != 2 {
+	r.timer()
+	if r.w.Flow.Stats(r.now).Queued != 2 {
 		t.Errorf("account: %+v", r.w.Flow.Stats(r.now))
 	}
 	r.now = 100
@@ -136,7 +137,8 @@ func TestRefusalExtendsToWritesOnTheirWay(t *testing.T) {
 	}
 	r.now += int64(interruption)
 	r.set(1, 7, math.MaxInt64, nil)
-	if r.timer(); len(r.w.Queue.interrupted) > 0 || !slices.Equal(r.drain(), []uint64{4}) {
+	r.timer()
+	if len(r.w.Queue.interrupted) > 0 || !slices.Equal(r.drain(), []uint64{4}) {
 		t.Error("the repeated write was not executed")
 	}
 }

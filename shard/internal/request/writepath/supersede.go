@@ -34,7 +34,8 @@ func (w *Window) supersede(m *Mutation, op *Op) {
 	if s.commands.End != op.Off {
 		s.commands.Off = op.Off
 	}
-	if s.commands.End = op.End; s.commands.Off == op.Off || !w.Tracked() {
+	s.commands.End = op.End
+	if s.commands.Off == op.Off || !w.Tracked() {
 		return
 	}
 	o := w.overlay

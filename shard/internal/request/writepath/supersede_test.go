@@ -25,7 +25,8 @@ func newRedisReplica(t *testing.T) *replica {
 func (r *replica) launch() *Mutation {
 	r.t.Helper()
 	r.w.Evaluate()
-	if r.Propose(); len(r.proposed) != 1 || r.w.Queue.Len() > 0 {
+	r.Propose()
+	if len(r.proposed) != 1 || r.w.Queue.Len() > 0 {
 		r.t.Fatalf("%d mutations, and %d writes wait", len(r.proposed), r.w.Queue.Len())
 	}
 	return r.proposed[0]

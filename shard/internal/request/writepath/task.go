@@ -50,7 +50,8 @@ type TaskResult struct {
 func (w *Writer) Submit(c *session.Call, id *proto.WriteID, t Task, optional bool) {
 	q := &w.Queue
 	w.endPauseIfFull(0, w.Shard.MaxQueued)
-	if w.watch(); optional && q.full(0, w.Shard.MaxQueued) {
+	w.watch()
+	if optional && q.full(0, w.Shard.MaxQueued) {
 		q.refuse(c, proto.CodeTransaction, nil, fairshare.QueueFull)
 		t.End(proto.ErrBusy)
 		return
@@ -115,7 +116,8 @@ func (w *Writer) evaluateTask(q *Queued) (err error, done bool) {
 // runTask evaluates a task in the lane.
 func (j *commandJob) runTask() {
 	r := j.task.Evaluate(&j.work, &j.copies)
-	if j.taskResult = r; j.work.Err != nil {
+	j.taskResult = r
+	if j.work.Err != nil {
 		return
 	}
 	if largebuf.Is(r.Reply) {
@@ -150,7 +152,8 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 	}
 	answer, id := rrdb.NoReply(), &q.ID
 	if r.Reply != nil {
-		if answer = rrdb.CommandReply(r.Reply); result != nil {
+		answer = rrdb.CommandReply(r.Reply)
+		if result != nil {
 			answer.Prepare(result)
 		}
 		if !r.Reserved && !w.Shard.Replies.Reserve(&q.Call, len(r.Reply)) {
@@ -195,7 +198,8 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 	}
 	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
 		w.rely(m, q, work.LiveUntil())
-		if op.Events, op.Access = r.Events, r.Access; r.Request != nil {
+		op.Events, op.Access = r.Events, r.Access
+		if r.Request != nil {
 			op.Waiter = r.Request.Waiter
 			m.keepExcerpt(op, r.Request)
 			w.endWatchesOfRecords(m, op) // its commands have run elsewhere

@@ -63,7 +63,8 @@ func TestCompactionWaitsForAConfirmedTime(t *testing.T) {
 	if status := r.Status(&settings, now); r.Queued() || status != proto.CompactionQueuing {
 		t.Fatalf("without a confirmed time: started %v, status %v", r.Queued(), status)
 	}
-	if r.StartIfDue(&settings, confirmed(now)); !r.Queued() {
+	r.StartIfDue(&settings, confirmed(now))
+	if !r.Queued() {
 		t.Fatal("it does not start with a confirmed time")
 	}
 }
@@ -81,12 +82,14 @@ func TestTimesFromTheFutureStopNoSchedule(t *testing.T) {
 		r.Opened(future)
 		r.Due(&settings, future)
 		r.Fail(future)
-		if r.StartIfDue(&settings, confirmed(now)); !r.Queued() {
+		r.StartIfDue(&settings, confirmed(now))
+		if !r.Queued() {
 			t.Fatalf("%s: it does not start", name)
 		}
 		(<-h.loop)()
 		(<-h.loop)()
-		if r.StartIfDue(&settings, confirmed(now.Add(-futureSlack/2))); r.Queued() {
+		r.StartIfDue(&settings, confirmed(now.Add(-futureSlack/2)))
+		if r.Queued() {
 			t.Fatalf("%s: it starts a second time", name)
 		}
 	}
@@ -103,7 +106,8 @@ func TestCompactionsOfAServer(t *testing.T) {
 	b := Replica{GPID: proto.GPID{App: 1, Part: 1}, Server: s, Host: second}
 
 	first.unsettled = true
-	if a.StartIfDue(&settings, confirmed(now)); a.Queued() {
+	a.StartIfDue(&settings, confirmed(now))
+	if a.Queued() {
 		t.Fatal("a replica that is out of service is compacted")
 	}
 	first.unsettled = false
@@ -112,7 +116,8 @@ func TestCompactionsOfAServer(t *testing.T) {
 	if got := a.Status(&settings, now); got != proto.CompactionRunning {
 		t.Fatalf("it runs, and its status is %v", got)
 	}
-	if b.StartIfDue(&settings, confirmed(now)); b.Queued() {
+	b.StartIfDue(&settings, confirmed(now))
+	if b.Queued() {
 		t.Fatal("two are under way where the table allows one")
 	}
 	first.store.ended = now

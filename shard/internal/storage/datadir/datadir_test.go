@@ -114,7 +114,8 @@ func TestProbe(t *testing.T) {
 		if step.err != nil {
 			fsys.Inject(disk.Fault{Op: disk.OpWrite, Glob: "*.tmp", Times: 1, Err: step.err})
 		}
-		if s.probe(d.dirs[0]); d.dirs[0].failed.Load() != step.broken {
+		s.probe(d.dirs[0])
+		if d.dirs[0].failed.Load() != step.broken {
 			t.Errorf("after %v: broken is %v", step.err, d.dirs[0].failed.Load())
 		}
 	}

@@ -21,7 +21,8 @@ func (s *Set) Return(d *Dir) (found map[proto.GPID]Replica, back bool, err error
 	s.locks.mu.Lock()
 	defer s.locks.mu.Unlock()
 	p := place{path: filepath.Clean(d.Path), dir: d}
-	if p.look(); errors.Is(p.err, fs.ErrNotExist) {
+	p.look()
+	if errors.Is(p.err, fs.ErrNotExist) {
 		return nil, false, nil
 	}
 	if p.err != nil {

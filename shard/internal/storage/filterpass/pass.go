@@ -85,7 +85,8 @@ func (p *Pass) Tick(env *rrdb.Env, now, requested int64) {
 		requested = max(requested, at)
 	}
 	p.requested, p.ignored = requested, min(p.ignored, now)
-	switch p.state.forgetFuture(now); {
+	p.state.forgetFuture(now)
+	switch {
 	case !env.HasFilter():
 		p.ignored = requested
 	case p.busy:
@@ -106,7 +107,8 @@ func (p *Pass) Unserved(requested int64) bool { return requested > max(p.ignored
 
 // step reads the next slice in the lane. If it cannot, a later Tick tries again.
 func (p *Pass) step() {
-	if p.busy = false; !p.Replica.TakesFilterSteps() {
+	p.busy = false
+	if !p.Replica.TakesFilterSteps() {
 		return
 	}
 	env, store := p.Replica.FreshEnv(), p.Replica.Current()
@@ -176,7 +178,8 @@ func (j *job) Release() { j.pass.Replica.Release() }
 
 func (j *job) Run(time.Duration) bool {
 	records := finder{store: j.store}
-	if j.stored = bytes.Clone(records.find([]byte(engine.PassStateKey))); j.from != nil {
+	j.stored = bytes.Clone(records.find([]byte(engine.PassStateKey)))
+	if j.from != nil {
 		j.slice, j.err = readSlice(&records, &j.env, j.from)
 	}
 	if j.err == nil {

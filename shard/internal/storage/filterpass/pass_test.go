@@ -89,7 +89,8 @@ func (m *member) Filter(args []byte, _ [][]byte) {
 		m.t.Fatal(err)
 	}
 	times := 1
-	if m.steps++; m.deliver != nil {
+	m.steps++
+	if m.deliver != nil {
 		times = m.deliver()
 	}
 	for range times {
@@ -102,7 +103,8 @@ func (m *member) Filter(args []byte, _ [][]byte) {
 func (g *group) evaluate(req *proto.RedisRequest) (reply string, batch engine.BatchBuilder) {
 	var w redis.Work
 	w.Env, w.Store, w.Tier = g.FreshEnv(), g.primary.store, engine.TierAll
-	if w.Evaluate(req); w.Err != nil {
+	w.Evaluate(req)
+	if w.Err != nil {
 		g.t.Fatal(w.Err)
 	}
 	w.Flush(&batch)
@@ -166,7 +168,8 @@ func (g *group) run(d time.Duration) {
 func (g *group) compactManually() {
 	g.t.Helper()
 	g.requested = g.now.Milliseconds()
-	if g.run(time.Second); g.primary.pass.Unserved(g.requested) {
+	g.run(time.Second)
+	if g.primary.pass.Unserved(g.requested) {
 		g.t.Fatal("the pass does not end")
 	}
 }
@@ -190,7 +193,8 @@ func (g *group) records() map[string][2]uint64 {
 				all[string(row.Key)] = [2]uint64{uint64(v.Expire), v.Timetag}
 			}
 		}
-		if it.Close(); agreed != nil && !maps.Equal(all, agreed) {
+		it.Close()
+		if agreed != nil && !maps.Equal(all, agreed) {
 			g.t.Fatal("the replicas differ")
 		}
 		agreed = all
@@ -291,7 +295,8 @@ func TestPersistOutlastsPasses(t *testing.T) {
 			for name := range strings.FieldsSeq("s1 s2 {s3}renamed s4 {s4}copy s5 n1 n2 n3 n4 h e z l x") {
 				g.script("ttl " + name + " => :-1")
 			}
-			if delete(before, rawKey("control", "")); !maps.Equal(g.records(), before) {
+			delete(before, rawKey("control", ""))
+			if !maps.Equal(g.records(), before) {
 				t.Error("other records have changed")
 			}
 		})
@@ -328,7 +333,8 @@ func TestPassFiltersEachRecordOnceDespiteFaults(t *testing.T) {
 	g.deliver = func() int { return r.IntN(3) }
 	g.requested = g.now.Milliseconds()
 	for end := g.now + time.Hour; g.primary.pass.Unserved(g.requested); {
-		if g.run(time.Duration(1+r.IntN(40)) * time.Millisecond); r.IntN(8) == 0 {
+		g.run(time.Duration(1+r.IntN(40)) * time.Millisecond)
+		if r.IntN(8) == 0 {
 			g.failOver(r.IntN(3))
 		}
 		if g.now > end {
@@ -354,10 +360,12 @@ func TestLostStepIsSubmittedAgain(t *testing.T) {
 	g.script("set k v => +OK")
 	g.env.DefaultTTL, g.requested = 100, g.now.Milliseconds()
 	g.deliver = func() int { return min(g.steps-1, 1) }
-	if g.run(resubmitAfter - time.Second); g.steps != 1 || g.jobs > 30 || !g.primary.pass.Unserved(g.requested) {
+	g.run(resubmitAfter - time.Second)
+	if g.steps != 1 || g.jobs > 30 || !g.primary.pass.Unserved(g.requested) {
 		t.Errorf("%d steps and %d jobs while the first step is missing", g.steps, g.jobs)
 	}
-	if g.run(3 * time.Second); g.steps != 2 || g.primary.pass.Unserved(g.requested) {
+	g.run(3 * time.Second)
+	if g.steps != 2 || g.primary.pass.Unserved(g.requested) {
 		t.Errorf("the pass has not ended after %d steps", g.steps)
 	}
 }
@@ -393,7 +401,8 @@ func TestPassNeedsVersionAndConfirmedTime(t *testing.T) {
 	g.env.DefaultTTL, g.env.Version, g.requested = 100, clusterversion.FilterPasses-1, g.now.Milliseconds()
 	g.run(2 * time.Second)
 	g.env.Version, g.env.Unconfirmed = clusterversion.FilterPasses, true
-	if g.run(2 * time.Second); g.jobs != 0 {
+	g.run(2 * time.Second)
+	if g.jobs != 0 {
 		t.Errorf("%d jobs", g.jobs)
 	}
 	g.env.Unconfirmed = false

@@ -34,7 +34,8 @@ func (s *state) begin(now int64) { s.began, s.cursor = now, []byte{0, 0} }
 
 // advancedTo returns the state after a step. A nil cursor ends the pass.
 func (s state) advancedTo(cursor []byte) state {
-	if s.cursor = cursor; cursor == nil {
+	s.cursor = cursor
+	if cursor == nil {
 		s.served = s.began
 	}
 	return s

@@ -98,7 +98,8 @@ func (c *diskCopy) Place(record datadir.Record) (dir datadir.Replica, store engi
 // Close closes the copy, if it is open.
 func (c *diskCopy) Close() error {
 	store := c.store
-	if c.store = nil; store == nil {
+	c.store = nil
+	if store == nil {
 		return nil
 	}
 	return store.Close()

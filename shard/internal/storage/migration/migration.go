@@ -175,7 +175,8 @@ func (s *Switch) Run() {
 	record := s.Record
 	record.Moved++
 	dir, store, err := c.Place(record)
-	if s.Err = err; err == nil {
+	s.Err = err
+	if err == nil {
 		s.Leftover = errors.Join(s.Store.Close(), s.Dir.SetAside(datadir.AsOriginal, ""))
 		s.Store, s.Dir, s.Record = store, dir, record
 	}

@@ -218,7 +218,8 @@ func TestLastResortKeepsTheSoundRecordsAndACopyOfTheRest(t *testing.T) {
 			c.damage(s)
 			n := s.start(c.shards)
 			offered(t, n, c.kept, 100)
-			if other := n.Replicas[neighbour]; c.contained {
+			other := n.Replicas[neighbour]
+			if c.contained {
 				want(t, other, 99, 100)
 			} else if other.Damage == nil {
 				t.Errorf("the neighbour has no last resort: %v", other.Err)

@@ -88,7 +88,8 @@ func TestStoreWithATruncatedManifestFails(t *testing.T) {
 		}
 		s.stop(n)
 		if again, err := Reopen(victim, r.Dir, s.options()); err == nil {
-			if testenv.Must(t, again.Store.Close()); again.Flushed != 3 {
+			testenv.Must(t, again.Store.Close())
+			if again.Flushed != 3 {
 				t.Errorf("with %d bytes it reopens at decree %d", length, again.Flushed)
 			}
 		}

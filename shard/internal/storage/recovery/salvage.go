@@ -70,7 +70,8 @@ func (r *Replica) joinSalvage() (err error) {
 		r.newest, r.ballot = max(r.newest, m.Timestamp), max(r.ballot, m.Ballot)
 	}
 	r.tail, r.logged, err = driver.Join(r.Flushed, r.saved, r.tail)
-	if r.saved = nil; err != nil {
+	r.saved = nil
+	if err != nil {
 		return damagedLog{err}
 	}
 	return nil

@@ -76,7 +76,8 @@ func Reopen(g proto.GPID, dir datadir.Replica, options rocks.Options) (*Replica,
 		r.Err = r.joinSalvage()
 	}
 	r.applyKnownCommitted()
-	if r.keepBallot(); r.Err == nil && r.Store.AppliedDecree() > r.Flushed {
+	r.keepBallot()
+	if r.Err == nil && r.Store.AppliedDecree() > r.Flushed {
 		r.Flushed, r.Err = flushAndNote(r.Store, dir) // committed mutations then need no log
 	}
 	return r, r.closeFailed()

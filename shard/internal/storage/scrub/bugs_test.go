@@ -11,7 +11,8 @@ import (
 func TestPlantedBugs(t *testing.T) {
 	defer integrity.Plant(integrity.NoBug)
 	for bug := integrity.SkipLastFile; bug <= integrity.ForgetDamage; bug++ {
-		if integrity.Plant(bug); runScenarios(t) == nil {
+		integrity.Plant(bug)
+		if runScenarios(t) == nil {
 			t.Errorf("no scenario notices bug %d", bug)
 		}
 	}

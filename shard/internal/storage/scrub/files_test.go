@@ -42,7 +42,8 @@ func write(t testing.TB, store *rocks.Store, count int) {
 	t.Helper()
 	var b engine.BatchBuilder
 	for i := range count {
-		if b.Put(engine.AppendKey(nil, key(i), nil), 0, 0, value(i)); b.Count() == 1000 || i == count-1 {
+		b.Put(engine.AppendKey(nil, key(i), nil), 0, 0, value(i))
+		if b.Count() == 1000 || i == count-1 {
 			if err := store.Apply(store.AppliedDecree()+1, b.Bytes()); err != nil {
 				t.Fatal(err)
 			}

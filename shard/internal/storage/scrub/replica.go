@@ -159,7 +159,8 @@ func (r *Replica) findDamage(ctx context.Context, o engine.ScrubOptions) (*proto
 		case !errors.Is(err, engine.ErrCorruption):
 			return nil, err
 		default:
-			if reasons = append(reasons, fileReason(f, err)); f.Keys != nil && len(ranges) < rangesShown {
+			reasons = append(reasons, fileReason(f, err))
+			if f.Keys != nil && len(ranges) < rangesShown {
 				ranges = append(ranges, r.store.UnreadableKeys(f).String())
 			} else if f.Keys != nil {
 				more++
@@ -218,7 +219,8 @@ func (r *Replica) scrub() error {
 			r.update(position)
 			return err
 		}
-		if p.Next = f.Number + 1; time.Since(savedAt) >= saveEvery {
+		p.Next = f.Number + 1
+		if time.Since(savedAt) >= saveEvery {
 			r.update(position)
 			savedAt = time.Now()
 		}

@@ -181,7 +181,8 @@ func (s *Scrubber) Problems() (list []proto.Problem) {
 			list = append(list, problem.ReplicaMismatch.OfPartition(g, cmp.Or(r.mismatch, "the last comparison found a mismatch")))
 		}
 		if at.Confirmed && r.loaded && r.progress.Overdue(now, s.o.Period) {
-			if overdue++; r.progress.Verified.Before(oldest) {
+			overdue++
+			if r.progress.Verified.Before(oldest) {
 				oldest = r.progress.Verified
 			}
 		}

@@ -34,7 +34,8 @@ func (r *Replica) Accept(o *proto.IntegrityOrder) bool {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	if t := r.current(o.Round); t != nil {
-		if t.expiry.Reset(orderLifetime); t.result != nil {
+		t.expiry.Reset(orderLifetime)
+		if t.result != nil {
 			r.s.results = append(r.s.results, *t.result)
 			r.s.ReportSoon()
 		}
