@@ -115,7 +115,7 @@ onebox-status: build ## show what of the local cluster runs
 check: deps ## formatting, vet, staticcheck and ESLint of newer files, actionlint, import arrows, checksums of modules
 	@bad=$$(gofmt -l $(FOLDERS) .ci) || exit 1; \
 		if [ -n "$$bad" ]; then echo "gofmt -w these files:"; echo "$$bad"; exit 1; fi
-	go vet -tags system,holdpoints ./... ./.ci/mutate ./.ci/suite
+	go vet -tags system,holdpoints ./... ./.ci/initcheck ./.ci/mutate ./.ci/suite
 	@# What only a release is built with.
 	go vet -tags release,grocksdb_clean_link ./engine/rocks
 	@# go mod verify has no checksum for this module where another one takes it from its folder.

@@ -63,7 +63,8 @@ func BenchmarkGetDuringScrub(b *testing.B) {
 			}
 			defer all.Close()
 			snapshot := scrub.Snapshot{Records: all, Version: engine.DataV1, Table: engine.TableOptions{PartitionVersion: -1}}
-			if _, err := snapshot.Digest(ctx, &proto.IntegrityOrder{Time: time.Now().Unix()}, rate); ctx.Err() == nil {
+			_, err = snapshot.Digest(ctx, &proto.IntegrityOrder{Time: time.Now().Unix()}, rate)
+			if ctx.Err() == nil {
 				b.Errorf("the digest ended before its phase: %v", err)
 			}
 		}},

@@ -42,7 +42,8 @@ func TestCertCommand(t *testing.T) {
 		t.Errorf("files %q, %v", names, err)
 	}
 	var out strings.Builder
-	if err := realMain(t.Context(), strings.Fields("cert --authority ca revoke"), &out); !strings.Contains(out.String(), "certificates: 2)") {
+	err = realMain(t.Context(), strings.Fields("cert --authority ca revoke"), &out)
+	if !strings.Contains(out.String(), "certificates: 2)") {
 		t.Errorf("%s, %v", &out, err)
 	}
 }

@@ -146,8 +146,11 @@ func (e *Excerpt) note(r *Record) {
 func (e *Excerpt) addRecord(seq uint64, raw []byte, h *header) {
 	if h.typ == typeForget {
 		e.Last, e.LastTime = 0, 0
-	} else if e.note(&h.rec); h.rec.Decree <= e.Stored {
-		return
+	} else {
+		e.note(&h.rec)
+		if h.rec.Decree <= e.Stored {
+			return
+		}
 	}
 	e.begin(seq)
 	at := e.at

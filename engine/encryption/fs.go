@@ -78,9 +78,12 @@ func (s *files) open(name string, open func(string) (disk.File, error), writable
 	size, err := f.Size()
 	if err == nil && size == 0 && writable && s.encrypt { // a crash left an empty file
 		err = sealed.Renew()
-	} else if sealed.end = size; encrypted {
-		sealed.use(&key)
-		sealed.end = max(0, size-headerLen)
+	} else {
+		sealed.end = size
+		if encrypted {
+			sealed.use(&key)
+			sealed.end = max(0, size-headerLen)
+		}
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

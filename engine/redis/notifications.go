@@ -89,7 +89,10 @@ func (c notifier) notify(class byte, event string, key []byte) {
 func (c notifier) notifyExpiry(ch keystore.Change) {
 	if !ch.Fields {
 		c.send('x', "expired", ch.Name)
-	} else if c.send('h', "hexpired", ch.Name); ch.Gone {
+		return
+	}
+	c.send('h', "hexpired", ch.Name)
+	if ch.Gone {
 		c.send('g', "del", ch.Name)
 	}
 }

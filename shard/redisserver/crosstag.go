@@ -37,9 +37,12 @@ func (s *tagSet) add(hashKey []byte) {
 		s.first = append(s.first[:0], hashKey...)
 	} else if bytes.Equal(hashKey, s.first) {
 		return
-	} else if s.several = true; len(s.hashes) == maxListedTags {
-		s.wide = true
-		return
+	} else {
+		s.several = true
+		if len(s.hashes) == maxListedTags {
+			s.wide = true
+			return
+		}
 	}
 	s.hashes = append(s.hashes, proto.KeyHash(hashKey))
 }

@@ -262,9 +262,12 @@ func (q *replyQueue) flush() (undecided bool) {
 		}
 		if a.split == redis.Whole {
 			q.sendPart(a, 0, a.text)
-		} else if q.send(a.text); !a.streaming && !a.muted {
-			for i, text := range a.parts {
-				q.sendPart(a, i, text)
+		} else {
+			q.send(a.text)
+			if !a.streaming && !a.muted {
+				for i, text := range a.parts {
+					q.sendPart(a, i, text)
+				}
 			}
 		}
 		q.count(a, -a.bytes)

@@ -243,7 +243,8 @@ func (in *inspection) checkStrays() {
 	} else {
 		in.partial = true
 	}
-	if raw := k.home([]byte(markProgress)); !k.reclaiming {
+	if !k.reclaiming {
+		raw := k.home([]byte(markProgress))
 		strays = append(strays, keyRange{raw, successor(raw)})
 	}
 	for _, r := range strays {

@@ -29,9 +29,10 @@ func (k Sorted) rebuild(kept []Scored) {
 
 // RemoveBetween removes the members of a range of scores or names, and returns their number.
 func (k Sorted) RemoveBetween(lower, upper Bound) int64 {
-	if n := k.count; k.IsLarge() && k.Covers(lower, upper) {
+	if k.IsLarge() && k.Covers(lower, upper) {
+		all := k.count
 		k.Clear()
-		return n
+		return all
 	}
 	var gone []Scored
 	n := int64(0) // counted only if there are many

@@ -80,7 +80,10 @@ func granted(give bool) func(*Commands, []string) (any, error) {
 		}
 		if give {
 			r.Give = rights
-		} else if r.Take = rights; slices.Contains(strings.Split(args[1], ","), "all") {
+			return r, nil
+		}
+		r.Take = rights
+		if slices.Contains(strings.Split(args[1], ","), "all") {
 			r.Take |= proto.RightMetrics
 		}
 		return r, nil

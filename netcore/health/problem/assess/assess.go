@@ -251,13 +251,14 @@ func (r *round) table(t *Table, overloaded map[string]bool) {
 	}
 	for _, d := range t.Duplications {
 		subject := fmt.Sprintf("duplication %d to %s", d.ID, d.Remote)
-		if k := problem.DuplicationFailing; d.Trouble != "" {
+		if d.Trouble != "" {
+			k := problem.DuplicationFailing
 			// A duplication that copies its table again gives the cause as trouble while it
 			// advances.
 			r.observe(onTable(t, k.New(subject, d.Trouble)), k.Grace, strconv.FormatInt(d.Sent, 10))
 		}
-		k := problem.DuplicationLagging
 		if d.Lag > maxLag {
+			k := problem.DuplicationLagging
 			r.observe(onTable(t, k.New(subject, fmt.Sprintf("%v behind", d.Lag.Truncate(time.Second)))), k.Grace, "")
 		}
 	}

@@ -194,7 +194,8 @@ func (q *Queues) Yield(flow *fairshare.Flow, w Writer, served bool) {
 	if i < 0 {
 		i, q.writers = len(q.writers), append(q.writers, &writeQueue{flow: flow})
 	}
-	if queue := q.writers[i]; served {
+	queue := q.writers[i]
+	if served {
 		queue.served = append(queue.served, w)
 	} else {
 		queue.writers = append(queue.writers, w)

@@ -131,12 +131,13 @@ func (s *Set) findLogs(h *directoryList, places []*place) (former []string, err 
 		at := place{path: k.Path}
 		if j := slices.IndexFunc(places, func(p *place) bool { return p.who.Directory == k.ID }); j >= 0 {
 			at = *places[j]
-		} else if at.look(); at.err == nil && at.who.Directory == k.ID {
-			if err := s.locks.take(at.path); err != nil {
+		} else {
+			at.look()
+			if at.err != nil || at.who.Directory != k.ID {
+				at.away = true
+			} else if err := s.locks.take(at.path); err != nil {
 				return nil, err
 			}
-		} else {
-			at.away = true
 		}
 		if at.away {
 			return nil, missing(at.path, "nothing of them is left there: is its disk mounted?")
