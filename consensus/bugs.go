@@ -1,5 +1,7 @@
 package consensus
 
+import "pegasus/netcore/plantedbug"
+
 // Bug names a mistake that can be built into the protocol on purpose, to prove that the simulator would find it. They exist in
 // builds with the tag pacbugs only; in all others every question "bug(x)" is the constant no.
 type Bug uint8
@@ -437,4 +439,12 @@ func (b Bug) String() string {
 		return bugNames[b]
 	}
 	return "unknown"
+}
+
+// bug tests the constant first, so that it costs its callers none of their inlining budget.
+func bug(b Bug) bool {
+	if !plantedbug.Enabled {
+		return false
+	}
+	return plantedbug.Is(b)
 }

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -55,7 +56,7 @@ func (r *Replica) checkPrimary() {
 // checkCommit asserts that a replica hands out nothing that itself or, when it decides, some member may lack. A planted bug is to
 // be found by its effects and not here.
 func (r *Replica) checkCommit(d proto.Decree) {
-	if planted != NoBug {
+	if plantedbug.Any() {
 		return
 	}
 	if d > r.logged {

@@ -27,7 +27,7 @@ const (
 var rules = []rule{
 	{"Package consensus is PacificA", nil, explains},
 	{"It reads no clock", nil, compiles},
-	{"It imports proto and invariant only", nil, compiles},
+	{"It imports proto, invariant and plantedbug only", nil, compiles},
 	{"A group is one primary", nil, explains},
 	{"Who they are is written in meta's register", []Bug{BlindRegister}, ""},
 	{"Data never passes through meta", nil, explains},

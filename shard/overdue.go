@@ -7,6 +7,7 @@ import (
 	"pegasus/consensus/txn"
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
@@ -41,7 +42,7 @@ func (p *partition) nowMillis() int64 { return p.shard.loop.WallMicros() / 1e3 }
 
 // holdsRead takes over an admitted read that must wait, and reports whether it did.
 func (p *partition) holdsRead(d *session.Dest, req *proto.Request) bool {
-	if req.Backup || !p.writes.MayLimitReads(p.nowMillis()) || txn.Planted(txn.ReadsIgnoreRenewals) {
+	if req.Backup || !p.writes.MayLimitReads(p.nowMillis()) || plantedbug.Is(txn.ReadsIgnoreRenewals) {
 		return false
 	}
 	sh, r := p.shard, heldRead{dest: *d, arrived: p.nowMillis()}

@@ -3,6 +3,7 @@ package route
 import (
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -121,7 +122,7 @@ func (l *Link) Awaits(earlier *Link) bool {
 
 // Early reports whether the write may await any other.
 func (l *Link) Early() bool {
-	return l.inFlight && l.identified && l.id.InOrder && l.stream.numbers.Acked() < l.id.After && !planted(AcceptEarlyReply)
+	return l.inFlight && l.identified && l.id.InOrder && l.stream.numbers.Acked() < l.id.After && !plantedbug.Is(AcceptEarlyReply)
 }
 
 // Returned ends the attempt in flight.

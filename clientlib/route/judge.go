@@ -3,6 +3,7 @@ package route
 import (
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -123,13 +124,13 @@ func (a *Attempts) Judge(write bool, outcome Outcome, code proto.ErrCode, left t
 }
 
 func (a *Attempts) judgeIdentified(outcome Outcome, code proto.ErrCode, left time.Duration, rnd *Rand) (v Verdict) {
-	if planted(ForgetDoubt) {
+	if plantedbug.Is(ForgetDoubt) {
 		a.doubt = false
 	}
 	switch replied := outcome == Replied; {
 	case replied && code == proto.ErrTryAgain:
 		v = Verdict{Step: Again, Pause: a.pause(rnd)}
-	case replied && code == proto.ErrExpired && a.doubt && !planted(DropIDInDoubt):
+	case replied && code == proto.ErrExpired && a.doubt && !plantedbug.Is(DropIDInDoubt):
 		return Verdict{Step: Doubtful}
 	case replied && code == proto.ErrExpired:
 		a.identified = false

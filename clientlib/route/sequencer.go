@@ -1,6 +1,9 @@
 package route
 
-import "pegasus/netcore/proto"
+import (
+	"pegasus/netcore/plantedbug"
+	"pegasus/netcore/proto"
+)
 
 // Sequencer gives IDs to writes, and tracks up to which number all of them have ended. It is not
 // safe for concurrent use.
@@ -34,7 +37,7 @@ func (s *Sequencer) End(seq uint64) {
 		return
 	}
 	*s.slot(seq) = true
-	for s.acked < s.last && (*s.slot(s.acked + 1) || s.acked < seq && planted(AckAcrossGap)) {
+	for s.acked < s.last && (*s.slot(s.acked + 1) || s.acked < seq && plantedbug.Is(AckAcrossGap)) {
 		s.acked++
 		*s.slot(s.acked) = false
 	}

@@ -25,6 +25,7 @@ import (
 	"errors"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -65,7 +66,7 @@ type Gate struct {
 }
 
 // Holding reports whether new writes must wait.
-func (g *Gate) Holding() bool { return g.cut != 0 && !Planted(AdmitDuringHold) }
+func (g *Gate) Holding() bool { return g.cut != 0 && !plantedbug.Is(AdmitDuringHold) }
 
 // Idle reports whether the gate is like a new one, so that the driver may forget it.
 func (g *Gate) Idle(now int64) bool { return g.cut == 0 && now >= g.restUntil }
@@ -87,7 +88,7 @@ func (g *Gate) Tick(v View) {
 	if !v.Waiting {
 		g.quiet = v.Now
 	}
-	if v.Now-g.quiet >= int64(MaxWait) && !Planted(WaitForRelease) || v.Now-g.began >= int64(MaxHold) {
+	if v.Now-g.quiet >= int64(MaxWait) && !plantedbug.Is(WaitForRelease) || v.Now-g.began >= int64(MaxHold) {
 		g.Break(v.Now)
 	}
 }
@@ -102,7 +103,7 @@ func (g *Gate) Break(now int64) {
 // Release ends the hold of a cut, and returns the partition's last decree in it.
 func (g *Gate) Release(cut int64, v View) (proto.Decree, error) {
 	if g.cut != cut {
-		if Planted(AcceptBrokenHold) && v.Leased {
+		if plantedbug.Is(AcceptBrokenHold) && v.Leased {
 			return v.Committed, nil
 		}
 		return 0, ErrBroken

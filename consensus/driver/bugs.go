@@ -1,6 +1,9 @@
 package driver
 
-import "pegasus/consensus"
+import (
+	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
+)
 
 // omissions are the planted bugs that leave one step out of one task. Every step has one, and the
 // simulators must find it: that shows that the step is needed and that its loss would be noticed.
@@ -41,7 +44,7 @@ const omitted Step = 255
 // planted returns a step of a task, or omitted if the planted bug leaves it out.
 func planted(t Task, s Step) Step {
 	for _, o := range omissions {
-		if consensus.Planted(o.bug) && o.task == t && o.step == s {
+		if plantedbug.Is(o.bug) && o.task == t && o.step == s {
 			return omitted
 		}
 	}

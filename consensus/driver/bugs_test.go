@@ -39,7 +39,7 @@ func TestEveryHostDutyHasPlantedBug(t *testing.T) {
 	host := reflect.TypeFor[Host]()
 	for i := range host.NumMethod() {
 		duty := host.Method(i).Name
-		if !regexp.MustCompile(`consensus\.Planted\(consensus\.Skip` + duty + `\)`).Match(source) {
+		if !regexp.MustCompile(`plantedbug\.Is\(consensus\.Skip` + duty + `\)`).Match(source) {
 			t.Errorf("no planted bug leaves out Host.%s; add consensus.Skip%s", duty, duty)
 		}
 	}

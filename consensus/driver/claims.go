@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -39,7 +40,7 @@ func (c *Claims) Told(l *Life, r *consensus.Replica, to consensus.Config) Verdic
 	}
 	switch {
 	case l.state == Closing:
-		if to.Has(c.Self) && !consensus.Planted(consensus.ForgetRecall) {
+		if to.Has(c.Self) && !plantedbug.Is(consensus.ForgetRecall) {
 			l.next = Reopen
 		} else if l.next == Reopen {
 			l.next = Stay
@@ -57,7 +58,7 @@ func (c *Claims) Told(l *Life, r *consensus.Replica, to consensus.Config) Verdic
 // moving gets it after the move. A replica whose store is being replaced never does, because the
 // log forgets those records.
 func (c *Claims) Synced(l *Life, ev *consensus.Event) bool {
-	if l.task == Move && l.state == Replacing && !consensus.Planted(consensus.DeafWhileMoving) {
+	if l.task == Move && l.state == Replacing && !plantedbug.Is(consensus.DeafWhileMoving) {
 		c.synced = *ev
 	}
 	return l.state == Open
@@ -73,7 +74,7 @@ func (c *Claims) Adopt(l *Life, h Host) {
 		c.synced = consensus.Event{}
 		h.Step(&ev)
 	}
-	if b, due := c.Write(); due && consensus.Planted(consensus.SkipWriteRecord) {
+	if b, due := c.Write(); due && plantedbug.Is(consensus.SkipWriteRecord) {
 		c.Written(b)
 	} else if due {
 		h.WriteRecord(b)
@@ -81,7 +82,7 @@ func (c *Claims) Adopt(l *Life, h Host) {
 	for l.state == Open && c.Due() {
 		var ev consensus.Event // allocated only when there is one
 		c.Next(&ev)
-		if !consensus.Planted(consensus.SkipStep) {
+		if !plantedbug.Is(consensus.SkipStep) {
 			h.Step(&ev)
 		}
 	}
@@ -120,9 +121,9 @@ func (c *Claims) Counted(r *consensus.Replica, register proto.Ballot) bool {
 // current: a primary that was deposed long ago and does not know it may invite too.
 func (c *Claims) MayRecreate(r *consensus.Replica, from proto.NodeID, invited proto.Ballot) bool {
 	switch {
-	case consensus.Planted(consensus.BeginAnewAtOnce):
+	case plantedbug.Is(consensus.BeginAnewAtOnce):
 		return true
-	case r != nil || consensus.Planted(consensus.HeedAnybody):
+	case r != nil || plantedbug.Is(consensus.HeedAnybody):
 		return !c.Counted(r, invited)
 	case invited <= c.missed || invited < c.Newest():
 		return false
@@ -136,7 +137,7 @@ func (c *Claims) MayRecreate(r *consensus.Replica, from proto.NodeID, invited pr
 // Released reports whether the group has gone on without a replica that failed.
 func (c *Claims) Released(r *consensus.Replica) bool {
 	w := c.Wanted()
-	return !w.Primary.IsZero() && !c.Named() && (!c.Counted(r, w.Ballot) || consensus.Planted(consensus.ReleaseCounted))
+	return !w.Primary.IsZero() && !c.Named() && (!c.Counted(r, w.Ballot) || plantedbug.Is(consensus.ReleaseCounted))
 }
 
 // Discard handles meta's order to discard the replica, and reports whether it is obeyed: at once
@@ -161,7 +162,7 @@ func (c *Claims) Discard(l *Life, r *consensus.Replica, register proto.Ballot) b
 	default:
 		return false
 	}
-	if c.Named() || c.Counted(r, register) && !consensus.Planted(consensus.DiscardCounted) {
+	if c.Named() || c.Counted(r, register) && !plantedbug.Is(consensus.DiscardCounted) {
 		return false
 	}
 	l.next = ThrowAway

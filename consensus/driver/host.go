@@ -2,6 +2,7 @@ package driver
 
 import (
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -28,7 +29,7 @@ type Host interface {
 // StartReady starts a task that was waiting for the users of the store. Call it after Leave and Want.
 func (l *Life) StartReady(h Host) {
 	t := l.Ready()
-	if t == None || !consensus.Planted(consensus.SkipPrepare) && !h.Prepare(t) || !l.Begin(t) {
+	if t == None || !plantedbug.Is(consensus.SkipPrepare) && !h.Prepare(t) || !l.Begin(t) {
 		return
 	}
 	l.carryOn(h, t)
@@ -37,7 +38,7 @@ func (l *Life) StartReady(h Host) {
 // Done ends the current step and starts the next. reason is the error, or "" on success.
 func (l *Life) Done(h Host, reason string) {
 	t := l.task
-	if l.Did(reason) && !consensus.Planted(consensus.SkipFailed) {
+	if l.Did(reason) && !plantedbug.Is(consensus.SkipFailed) {
 		h.Failed()
 	}
 	l.carryOn(h, t)
@@ -55,16 +56,16 @@ func (l *Life) Ended(h Host, reason string) {
 func (l *Life) carryOn(h Host, t Task) {
 	switch {
 	case l.task != None:
-		if !consensus.Planted(consensus.SkipDo) {
+		if !plantedbug.Is(consensus.SkipDo) {
 			h.Do(l.Step())
 		}
 		return
 	case l.state == Gone:
-		if !consensus.Planted(consensus.SkipGone) {
+		if !plantedbug.Is(consensus.SkipGone) {
 			h.Gone(t)
 		}
 		return
-	case l.state == Open && !consensus.Planted(consensus.SkipServe):
+	case l.state == Open && !plantedbug.Is(consensus.SkipServe):
 		h.Serve(t)
 	}
 	l.StartReady(h)

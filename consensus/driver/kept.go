@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -51,7 +52,7 @@ func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus
 // checksum stored. They differ if only one of their disks was restored from a snapshot.
 func CheckHistory(stored proto.HistoryChecksum, tail []consensus.Mutation) error {
 	for i := range tail {
-		if !tail[i].Follows(stored) && !consensus.Planted(consensus.ReplayOtherHistory) {
+		if !tail[i].Follows(stored) && !plantedbug.Is(consensus.ReplayOtherHistory) {
 			return fmt.Errorf("decree %d in the log does not continue the history with checksum %v: the log belongs to another replica", tail[i].Decree, stored)
 		}
 		stored = tail[i].Checksum

@@ -9,6 +9,7 @@ package driver
 import (
 	"pegasus/consensus"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 )
 
 // State is the lifecycle state of a replica.
@@ -132,7 +133,7 @@ func (l *Life) Drop(t Task) { l.waiting &^= 1 << t }
 
 // Ready returns the waiting task that can Begin now, or None.
 func (l *Life) Ready() Task {
-	if l.waiting != 0 && l.task == None && (l.users == 0 || consensus.Planted(consensus.ReplaceInUse)) {
+	if l.waiting != 0 && l.task == None && (l.users == 0 || plantedbug.Is(consensus.ReplaceInUse)) {
 		for t := Close; t >= Move; t-- {
 			if l.Waits(t) {
 				return t
@@ -223,7 +224,7 @@ func (l *Life) Close() bool {
 	if l.next == Reopen {
 		l.next = Stay // the order to reopen is outdated
 	}
-	if l.state >= Closing || l.task == Recover && !consensus.Planted(consensus.CloseWithoutLog) {
+	if l.state >= Closing || l.task == Recover && !plantedbug.Is(consensus.CloseWithoutLog) {
 		return false
 	}
 	l.state, l.waiting = Closing, 1<<Close

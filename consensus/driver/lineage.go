@@ -2,6 +2,7 @@ package driver
 
 import (
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -22,7 +23,7 @@ func (c *Claims) Lineage(r *consensus.Replica, stored proto.Lineage) proto.Linea
 // MustQuarantine returns why a replica that meta wants discarded must be kept anyway, or "".
 // resumed is the list that the partition's primary has reported.
 func MustQuarantine(r *consensus.Replica, resumed proto.Resumptions) string {
-	if r == nil || consensus.Planted(consensus.DiscardFork) {
+	if r == nil || plantedbug.Is(consensus.DiscardFork) {
 		return ""
 	}
 	return r.Forked(resumed)
@@ -31,7 +32,7 @@ func MustQuarantine(r *consensus.Replica, resumed proto.Resumptions) string {
 // MustSave returns the mutations to save for an operator before a replica is discarded without
 // quarantine; see consensus.Effects.SaveUndecided.
 func MustSave(r *consensus.Replica, resumed proto.Resumptions) []consensus.Mutation {
-	if consensus.Planted(consensus.DiscardUndecided) {
+	if plantedbug.Is(consensus.DiscardUndecided) {
 		return nil
 	}
 	return r.Undecided(resumed)

@@ -1,6 +1,9 @@
 package driver
 
-import "pegasus/consensus"
+import (
+	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
+)
 
 // Step is a part of a task. The host carries it out and then calls Did.
 type Step uint8
@@ -40,11 +43,11 @@ var taskSteps = [...][]Step{
 // stepsOf returns the steps of a task, reordered if a planted bug says so.
 func stepsOf(t Task) []Step {
 	switch {
-	case consensus.Planted(consensus.DropKeptFirst) && t == TakeBack:
+	case plantedbug.Is(consensus.DropKeptFirst) && t == TakeBack:
 		return []Step{Append, DropKept, Sync}
-	case consensus.Planted(consensus.ForgetFirst) && t == Close:
+	case plantedbug.Is(consensus.ForgetFirst) && t == Close:
 		return []Step{Sync, Forget, ShutStore}
-	case consensus.Planted(consensus.ForgetUnsaved) && t == Salvage:
+	case plantedbug.Is(consensus.ForgetUnsaved) && t == Salvage:
 		return []Step{Forget, SaveLog}
 	}
 	return taskSteps[t]

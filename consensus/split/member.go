@@ -2,6 +2,7 @@ package split
 
 import (
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -34,7 +35,7 @@ func Obeys(role consensus.Role, ballot proto.Ballot, primary, from proto.NodeID,
 // Behind reports whether the replica must first be told that the mark is committed, because no
 // later mutation has carried that commit point.
 func Behind(order *proto.ReplMessage, committed proto.Decree) bool {
-	return order.Decree > committed && !consensus.Planted(consensus.MakeElsewhere)
+	return order.Decree > committed && !plantedbug.Is(consensus.MakeElsewhere)
 }
 
 // Ordered decides how to respond to an order. applied is the store's last decree. After Clear and
@@ -46,11 +47,11 @@ func (m *Member) Ordered(order *proto.ReplMessage, applied proto.Decree) Duty {
 		return Answer
 	case m.busy:
 		return Nothing
-	case at == 0 && order.Committed != 0 && order.Committed < m.made && !consensus.Planted(consensus.ClearLate):
+	case at == 0 && order.Committed != 0 && order.Committed < m.made && !plantedbug.Is(consensus.ClearLate):
 		return Nothing // the order predates that child, which may be registered by now
 	case at == 0:
 		duty = Clear
-	case at != applied && !consensus.Planted(consensus.MakeElsewhere):
+	case at != applied && !plantedbug.Is(consensus.MakeElsewhere):
 		return Nothing
 	}
 	m.busy = true

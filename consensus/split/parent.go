@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -141,7 +142,7 @@ func (s *Parent) Done(from proto.NodeID, ballot proto.Ballot, at proto.Decree, n
 	}
 	s.waiting = slices.DeleteFunc(slices.Clone(s.waiting), func(n proto.NodeID) bool { return n == from })
 	switch {
-	case len(s.waiting) > 0 && !(s.stage == making && consensus.Planted(consensus.RegisterEarly)):
+	case len(s.waiting) > 0 && !(s.stage == making && plantedbug.Is(consensus.RegisterEarly)):
 	case s.stage == making:
 		s.stage, s.made = registering, now
 		out.Ask = true
@@ -158,7 +159,7 @@ func (s *Parent) Advance(v View, out *Effects) {
 	}
 	switch s.stage {
 	case draining:
-		out.Mark = !v.Writing && v.Committed == v.Prepared || consensus.Planted(consensus.MarkEarly)
+		out.Mark = !v.Writing && v.Committed == v.Prepared || plantedbug.Is(consensus.MarkEarly)
 	case marking:
 		if v.Committed >= s.at {
 			s.stage, s.marked = making, v.Now
@@ -180,7 +181,7 @@ func (s *Parent) Refused(child proto.GPID, out *Effects) {
 	if child != s.child || s.stage != registering {
 		return
 	}
-	if consensus.Planted(consensus.GiveUpChild) {
+	if plantedbug.Is(consensus.GiveUpChild) {
 		out.Ended = "it was refused"
 		return
 	}
@@ -196,9 +197,9 @@ func (s *Parent) Holds(write bool, hash uint64) bool {
 	case flushing:
 		return false
 	case registering, withdrawing:
-		return (hash == 0 || hash&newBit(s.child.Part) != 0) && !consensus.Planted(consensus.ServeBoth)
+		return (hash == 0 || hash&newBit(s.child.Part) != 0) && !plantedbug.Is(consensus.ServeBoth)
 	}
-	return write && !(s.stage != draining && consensus.Planted(consensus.WriteBehindMark))
+	return write && !(s.stage != draining && plantedbug.Is(consensus.WriteBehindMark))
 }
 
 // Overdue reports whether requests have waited so long that their clients should get an error.

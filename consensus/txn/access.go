@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"pegasus/netcore/plantedbug"
 )
 
 // Access describes a request that takes no lock, but must respect those of transactions. A
@@ -58,13 +60,13 @@ func (p *Partition) Admits(a *Access) bool {
 	case p.state != serving:
 		return false
 	case a.Read:
-		return len(p.intentsBefore(a)) == 0 || Planted(ReadsIgnoreIntents)
-	case a.Follows && p.locks.clients[a.Client] != nil && !Planted(OvertakeWaitingWrites):
+		return len(p.intentsBefore(a)) == 0 || plantedbug.Is(ReadsIgnoreIntents)
+	case a.Follows && p.locks.clients[a.Client] != nil && !plantedbug.Is(OvertakeWaitingWrites):
 		return false
 	case a.whole():
-		return p.locks.whole.admits(true) || Planted(UnknownKeysIgnoreLocks)
+		return p.locks.whole.admits(true) || plantedbug.Is(UnknownKeysIgnoreLocks)
 	}
-	return p.locks.admits(a.Locks) || Planted(WritesIgnoreLocks)
+	return p.locks.admits(a.Locks) || plantedbug.Is(WritesIgnoreLocks)
 }
 
 // intentsBefore returns the intents that a read must wait for, some of them more than once.
@@ -132,7 +134,7 @@ func (p *Partition) LockedHashes(own []Lock, limit int) (hashes []uint64, ok boo
 // The deadline is a time of the host's clock.
 func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 	whole := !a.Read && a.whole()
-	if p.state == closed || p.waiting >= MaxActive || whole && (p.doubts > 0 || Planted(PublishNeedsIdle)) {
+	if p.state == closed || p.waiting >= MaxActive || whole && (p.doubts > 0 || plantedbug.Is(PublishNeedsIdle)) {
 		resume(GiveUp)
 		return
 	}

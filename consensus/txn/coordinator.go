@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -107,7 +108,7 @@ func (c *coordinator) start() {
 // fault and no long wait goes on, like any other write whose client does not read the reply.
 func (c *coordinator) endIfAbandoned() bool {
 	waited := c.pause > firstPause || c.p.host.Now()-c.began >= askEvery
-	if !waited || !c.t.Abandoned() || Planted(OutliveClient) {
+	if !waited || !c.t.Abandoned() || plantedbug.Is(OutliveClient) {
 		return false
 	}
 	c.fail(proto.ErrBusy)
@@ -127,7 +128,7 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 		return
 	}
 	// A deposed home would keep taking locks, each of which lasts until its participant asks.
-	if !c.p.host.Leased() && !Planted(LockWithoutLease) {
+	if !c.p.host.Leased() && !plantedbug.Is(LockWithoutLease) {
 		c.restart(c.pause)
 		return
 	}
@@ -139,7 +140,7 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	wait, age := time.Duration(max(c.Deadline-now, 1)), c.Age+time.Duration(now-c.began)
 	if c.ordered || remote <= 1 || &rest[0] == a.home {
 		rest = rest[:1]
-	} else if !Planted(WaitOutOfOrder) {
+	} else if !plantedbug.Is(WaitOutOfOrder) {
 		rest, wait = rest[:min(len(rest), MaxLockRound)], 0
 	}
 	c.round(a, rest, func(part *Part) *Request {
@@ -224,7 +225,7 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 				if c.accepts(part, r.Kind, resp) {
 					arrived()
 				}
-			} else if r.Kind == KindLock && resp.Status == OK && !Planted(KeepLateGrants) {
+			} else if r.Kind == KindLock && resp.Status == OK && !plantedbug.Is(KeepLateGrants) {
 				// The first abort may have overtaken the request.
 				p.send(&Request{Kind: KindAbort, ID: a.id, Hash: r.Hash}, nil)
 			}
@@ -282,9 +283,9 @@ func (c *coordinator) prepare(a *attempt) {
 	c.round(a, a.parts, func(part *Part) *Request {
 		part.Result = nil
 		switch {
-		case part == a.home, !writes && Planted(SkipConfirmation):
+		case part == a.home, !writes && plantedbug.Is(SkipConfirmation):
 			return nil
-		case !writes, len(part.Writes) == 0 && Planted(ReadLocksInMemory):
+		case !writes, len(part.Writes) == 0 && plantedbug.Is(ReadLocksInMemory):
 			return &Request{Kind: KindConfirm, Token: part.token}
 		}
 		participants = append(participants, part.Range)
@@ -340,7 +341,7 @@ func (c *coordinator) abort() {
 	}
 	c.attempt = nil
 	delete(p.running, a.id)
-	if !Planted(KeepResults) {
+	if !plantedbug.Is(KeepResults) {
 		c.releaseResults(a)
 	}
 	for i := range a.parts {
@@ -369,7 +370,7 @@ func (c *coordinator) restart(pause time.Duration) {
 
 // fail answers the client with an error, unless the decision is on its way to the log.
 func (c *coordinator) fail(code proto.ErrCode) {
-	if c.ended || c.decided && !Planted(AbortAfterDecision) {
+	if c.ended || c.decided && !plantedbug.Is(AbortAfterDecision) {
 		return
 	}
 	c.abort()

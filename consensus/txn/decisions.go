@@ -1,6 +1,10 @@
 package txn
 
-import "slices"
+import (
+	"slices"
+
+	"pegasus/netcore/plantedbug"
+)
 
 // decision is a committed transaction at its home, until all participants have applied it.
 type decision struct {
@@ -35,12 +39,12 @@ func (p *Partition) announce(d *decision) {
 func (p *Partition) announceTo(d *decision, r Range) {
 	p.send(&Request{Kind: KindCommit, ID: d.id, Hash: uint64(r.Index)}, func(resp *Response) {
 		at := slices.Index(d.pending, r)
-		if at < 0 || (resp.Status != OK || resp.Count <= 0) && !Planted(ForgetEarly) {
+		if at < 0 || (resp.Status != OK || resp.Count <= 0) && !plantedbug.Is(ForgetEarly) {
 			return
 		}
 		p.observe(resp.Timestamp)
 		d.pending = slices.Delete(d.pending, at, at+1)
-		if resp.Status != OK || Planted(ForgetOtherHalf) {
+		if resp.Status != OK || plantedbug.Is(ForgetOtherHalf) {
 			return
 		}
 		for _, other := range r.others(resp.Count) {
@@ -85,9 +89,9 @@ func (p *Partition) query(r *Request, respond func(*Response)) {
 	switch {
 	case p.decisions[r.ID] != nil:
 		respond(p.response(Committed))
-	case p.running[r.ID] != nil && !Planted(AbortRunning):
+	case p.running[r.ID] != nil && !plantedbug.Is(AbortRunning):
 		respond(p.response(Running))
-	case r.ID.Term == p.last.Term, Planted(AbortWithoutFence):
+	case r.ID.Term == p.last.Term, plantedbug.Is(AbortWithoutFence):
 		// It has ended here. If it was committed, the sender has applied it since it asked.
 		respond(p.response(Aborted))
 	case r.Prepared:

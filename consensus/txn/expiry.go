@@ -3,6 +3,8 @@ package txn
 import (
 	"slices"
 	"time"
+
+	"pegasus/netcore/plantedbug"
 )
 
 // A transaction judges expiry at its evaluation, when it has all locks. No client may see a record
@@ -35,14 +37,14 @@ func (c *coordinator) lifetime() time.Duration {
 // precedesExpiry reports whether a prepared attempt may be decided.
 func (c *coordinator) precedesExpiry(a *attempt) bool {
 	left, limited := c.t.Lifetime()
-	if !limited || Planted(CommitAfterExpiry) {
+	if !limited || plantedbug.Is(CommitAfterExpiry) {
 		return true
 	}
 	if left <= 0 {
 		c.p.guardUntil = c.p.host.Now() + guardTime
 	}
 	home := c.p.holdings[a.id]
-	home.guarded = c.guarded || !Planted(UnguardedHome)
+	home.guarded = c.guarded || !plantedbug.Is(UnguardedHome)
 	home.setLifetime(max(left, 1))
 	return left > 0 || c.guarded
 }
@@ -88,5 +90,5 @@ func (p *Partition) OverdueSince(hash uint64, since int64) bool {
 	}
 	h := p.locks.writer(hash)
 	overdue := h != nil && h.overdue(p.host.Now()) || p.overdueUntil != nil && p.overdueUntil[bucketOf(hash)] >= since
-	return overdue && !Planted(LateReadsIgnoreExpiry)
+	return overdue && !plantedbug.Is(LateReadsIgnoreExpiry)
 }

@@ -1,6 +1,10 @@
 package txn
 
-import "slices"
+import (
+	"slices"
+
+	"pegasus/netcore/plantedbug"
+)
 
 // lockTable has a queue for each hash that is in use. A claim joins all of its queues at once, so
 // the queues agree on the order, and claims of one partition cannot deadlock; see also advance.
@@ -143,7 +147,7 @@ const maxOvertaken = 256
 // the earlier ones, whose waits would multiply. Only a claim that waits in a single queue may move:
 // the claims that it passes wait for all those ahead of it already, so no cycle can arise.
 func (c *claim) advance() {
-	if c.blocked == 0 || c.blocked > 1 && !Planted(OvertakeInOneOfSeveral) {
+	if c.blocked == 0 || c.blocked > 1 && !plantedbug.Is(OvertakeInOneOfSeveral) {
 		return
 	}
 	e := &c.entries[slices.IndexFunc(c.entries, func(e entry) bool { return !e.granted })]

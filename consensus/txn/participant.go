@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -80,7 +81,7 @@ func (h *holding) answer(r *Response) {
 // probe returns Missing unless a response is still to come. A holding alone does not show that: it
 // may be an inherited intent, or its response may be lost. h may be nil.
 func (h *holding) probe() Status {
-	if h == nil || h.respond == nil && !Planted(ProbeFindsIntent) {
+	if h == nil || h.respond == nil && !plantedbug.Is(ProbeFindsIntent) {
 		return Missing
 	}
 	return Retry
@@ -121,7 +122,7 @@ func (p *Partition) failure(s *Step, o Outcome) *Response {
 func (p *Partition) lock(r *Request, respond func(*Response)) {
 	// With another count, two requests of a transaction could meet in one partition and deadlock,
 	// or one could lock the keys of the other half.
-	if r.Count != p.own.Count && !Planted(LockAnyCount) {
+	if r.Count != p.own.Count && !plantedbug.Is(LockAnyCount) {
 		respond(p.response(Misrouted))
 		return
 	}
@@ -249,7 +250,7 @@ func (p *Partition) unblockReads(h *holding) {
 
 // intact returns the holding that a request names, if its locks have lasted since the grant.
 func (p *Partition) intact(r *Request) *holding {
-	if h := p.holdings[r.ID]; h != nil && h.stage == locked && (h.token == r.Token || Planted(IgnoreToken)) {
+	if h := p.holdings[r.ID]; h != nil && h.stage == locked && (h.token == r.Token || plantedbug.Is(IgnoreToken)) {
 		return h
 	}
 	return nil
@@ -270,7 +271,7 @@ func (p *Partition) confirm(r *Request) Status {
 	if h == nil {
 		return Retry
 	}
-	leased := p.host.Leased() || Planted(ConfirmWithoutLease)
+	leased := p.host.Leased() || plantedbug.Is(ConfirmWithoutLease)
 	p.keep(h)
 	if !leased {
 		return Retry
@@ -318,7 +319,7 @@ func (p *Partition) commit(r *Request, respond func(*Response)) {
 		p.resolve(h, true)
 	case h != nil && h.hasIntent():
 		respond(p.response(Retry))
-	case Planted(AcknowledgeWithoutFence):
+	case plantedbug.Is(AcknowledgeWithoutFence):
 		respond(p.response(OK))
 	default:
 		p.fence(OK, respond)
@@ -368,7 +369,7 @@ func (p *Partition) checkHolding(h *holding, now int64) {
 		p.countWait(h.since)
 		p.release(h, nil)
 	}
-	if h.stage >= resolving || h.stage == reserved || h.local || now-h.checked < askEvery || Planted(KeepOrphanedLocks) && !h.hasIntent() {
+	if h.stage >= resolving || h.stage == reserved || h.local || now-h.checked < askEvery || plantedbug.Is(KeepOrphanedLocks) && !h.hasIntent() {
 		return
 	}
 	h.checked = now
@@ -378,7 +379,7 @@ func (p *Partition) checkHolding(h *holding, now int64) {
 		case r.Status == Committed && h.stage == prepared:
 			p.observe(r.Timestamp)
 			p.resolve(h, true)
-		case r.Status == Aborted, !h.hasIntent(), Planted(IntentsExpire):
+		case r.Status == Aborted, !h.hasIntent(), plantedbug.Is(IntentsExpire):
 			p.abort(h)
 		}
 	})

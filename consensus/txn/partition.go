@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -70,7 +71,7 @@ const (
 // Open returns a Partition that loads its records. term must be random and not 0.
 func Open(host Host, stats *Stats, own Range, term uint64) *Partition {
 	p := OpenEmpty(host, stats, own, term)
-	if !Planted(ServeBeforeLoad) {
+	if !plantedbug.Is(ServeBeforeLoad) {
 		p.state, p.busy = loading, 1
 	}
 	p.load()
@@ -174,7 +175,7 @@ func (p *Partition) Close() {
 // execute runs a step. done is not called once the Partition is closed.
 func (p *Partition) execute(s *Step, done func(Outcome)) {
 	s.Done = func(o Outcome) {
-		if o == Unknown && !Planted(UnknownIsRejected) {
+		if o == Unknown && !plantedbug.Is(UnknownIsRejected) {
 			p.Close()
 		}
 		if p.state != closed {
@@ -217,7 +218,7 @@ func (p *Partition) send(r *Request, done func(*Response)) {
 
 // observe adopts a timestamp of a decided transaction, however far ahead it is.
 func (p *Partition) observe(timestamp int64) {
-	if Planted(IgnoreTimestamps) || Planted(IgnoreSkewedTimestamps) && p.host.Skewed(timestamp) {
+	if plantedbug.Is(IgnoreTimestamps) || plantedbug.Is(IgnoreSkewedTimestamps) && p.host.Skewed(timestamp) {
 		return
 	}
 	p.host.Observe(timestamp)
@@ -226,7 +227,7 @@ func (p *Partition) observe(timestamp int64) {
 // tryObserve is observe for an undecided transaction, which must fail if it returns false.
 func (p *Partition) tryObserve(timestamp int64) bool {
 	skewed := p.host.Skewed(timestamp)
-	if !skewed && !Planted(IgnoreTimestamps) {
+	if !skewed && !plantedbug.Is(IgnoreTimestamps) {
 		p.host.Observe(timestamp)
 	}
 	return !skewed

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+
+	"pegasus/netcore/plantedbug"
 )
 
 // Intents and decisions are stored in numbered slots, which are reused. Slot 0, the directory, has
@@ -146,7 +148,7 @@ func (s *slots) fill(content []byte) []Record {
 		s.highest++
 		slot = s.highest
 	}
-	if slot < s.bound || Planted(StaleDirectory) && s.bound > 0 {
+	if slot < s.bound || plantedbug.Is(StaleDirectory) && s.bound > 0 {
 		return []Record{{slot, content}}
 	}
 	return []Record{{slot, content}, Directory(s.highest)}

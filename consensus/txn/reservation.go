@@ -3,6 +3,8 @@ package txn
 import (
 	"slices"
 	"time"
+
+	"pegasus/netcore/plantedbug"
 )
 
 // A client that reads, computes, and writes if its reads still hold would lose every race against
@@ -47,7 +49,7 @@ func (p *Partition) keep(h *holding) {
 	h.stage, p.reservations[r.ID] = reserved, h
 	p.unblockReads(h)
 	p.after(time.Duration(r.until-now), func() {
-		if h.stage == reserved && !Planted(KeepReservations) {
+		if h.stage == reserved && !plantedbug.Is(KeepReservations) {
 			p.release(h, nil)
 		}
 	})

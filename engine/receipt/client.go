@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -185,7 +186,7 @@ func (c *client) dropOldest() {
 	n := (len(live) + 1) / 2
 	breaksChain := slices.ContainsFunc(live[:n], func(r record) bool { return r.state == local })
 	for i := range n {
-		if !Planted(TrimKeepsHorizon) {
+		if !plantedbug.Is(TrimKeepsHorizon) {
 			c.horizon = max(c.horizon, live[i].issued)
 		}
 		c.omit(&live[i])
@@ -234,7 +235,7 @@ func (c *client) isLocal(seq uint64) bool {
 // supersede is called when a write has been evaluated. If that was not the first time, the local
 // receipts of its successors are out of order.
 func (c *client) supersede(seq uint64) {
-	if c.isLocal(seq) && !Planted(KeepSupersededLocal) {
+	if c.isLocal(seq) && !plantedbug.Is(KeepSupersededLocal) {
 		c.removeLocal(seq)
 	}
 }

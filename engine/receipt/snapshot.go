@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -141,7 +142,7 @@ type Loader struct {
 func (t *Table) Load(snapshot []byte) *Loader {
 	l := &Loader{table: t, resets: t.purges.reset, d: decoder{rest: snapshot}}
 	horizon := int64(l.d.number())
-	if !Planted(RestoreWithoutHorizon) {
+	if !plantedbug.Is(RestoreWithoutHorizon) {
 		t.Forget(horizon)
 	}
 	l.left = l.d.number()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -113,12 +114,12 @@ func (t *Table) Resign() {
 
 // Check decides about an attempt. now is the cluster time in microseconds.
 func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Receipt) {
-	if t.committed < t.inherited && !Planted(CheckBeforeInherited) {
+	if t.committed < t.inherited && !plantedbug.Is(CheckBeforeInherited) {
 		return Behind, Receipt{}
 	}
 	c := t.find(clientKey{id.Client, user})
 	switch r := c.find(id.Seq); {
-	case r == nil || r.state == local, r.state == proposed && Planted(IgnoreAttemptInFlight):
+	case r == nil || r.state == local, r.state == proposed && plantedbug.Is(IgnoreAttemptInFlight):
 	case r.state == proposed:
 		return Early, Receipt{}
 	case r.omitted:
@@ -127,13 +128,13 @@ func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Recei
 		return Repeated, Receipt{Decree: r.decree, Reply: r.reply()}
 	}
 	switch {
-	case id.Issued <= t.horizon, id.Issued > now+MaxLead.Microseconds() && !Planted(AcceptFutureID):
+	case id.Issued <= t.horizon, id.Issued > now+MaxLead.Microseconds() && !plantedbug.Is(AcceptFutureID):
 		return Expired, Receipt{}
-	case c != nil && (id.Seq <= c.acked && !Planted(AckDoesNotFence) || id.Issued <= c.horizon):
+	case c != nil && (id.Seq <= c.acked && !plantedbug.Is(AckDoesNotFence) || id.Issued <= c.horizon):
 		return Expired, Receipt{}
 	case id.Repeat && t.executedForAnotherUser(user, id):
 		return Expired, Receipt{}
-	case id.After > id.Acked && (c == nil || id.After > c.acked && c.find(id.After) == nil) && !Planted(IgnoreOrder):
+	case id.After > id.Acked && (c == nil || id.After > c.acked && c.find(id.After) == nil) && !plantedbug.Is(IgnoreOrder):
 		return Early, Receipt{}
 	}
 	return Execute, Receipt{}
@@ -162,7 +163,7 @@ func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply [
 	c.supersede(id.Seq)
 	c.put(&e, proposed)
 	receipts = e.append(receipts, c)
-	if c.isLocal(id.After) && !Planted(KeepPredecessorLocal) {
+	if c.isLocal(id.After) && !plantedbug.Is(KeepPredecessorLocal) {
 		receipts = c.proposeLocal(receipts, id.After, room)
 	}
 	t.Budget.enforce(c)
@@ -171,13 +172,13 @@ func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply [
 
 // NeedsMutation reports whether a write needs a replicated receipt even if it has no effect.
 func (t *Table) NeedsMutation(user string, id *proto.WriteID) bool {
-	if id.After > id.Acked && !id.InOrder && !Planted(ChainLocalAnswers) {
+	if id.After > id.Acked && !id.InOrder && !plantedbug.Is(ChainLocalAnswers) {
 		// A repeat of the predecessor would be evaluated again, and so after this write.
 		if t.find(clientKey{id.Client, user}).isLocal(id.After) {
 			return true
 		}
 	}
-	return id.Repeat && !Planted(RepeatWithoutReceipt)
+	return id.Repeat && !plantedbug.Is(RepeatWithoutReceipt)
 }
 
 // NoteLocal records a write that had no effect, without replicating its receipt. That is allowed
@@ -200,7 +201,7 @@ func (t *Table) Withdraw(receipts []byte) {
 	t.recent = nil
 	for d := (decoder{rest: receipts}); d.next(); {
 		c := t.find(clientKey{d.client, string(d.user)})
-		if r := c.find(d.seq); r != nil && r.state == proposed && !Planted(KeepRejectedReceipts) {
+		if r := c.find(d.seq); r != nil && r.state == proposed && !plantedbug.Is(KeepRejectedReceipts) {
 			c.remove(d.seq)
 			t.Budget.recount(c)
 		}
@@ -213,7 +214,7 @@ func (t *Table) Commit(decree proto.Decree, batch []byte) {
 	d := decoder{rest: engine.Receipts(batch)}
 	for d.next() {
 		c := t.useDecoded(d.client, d.user)
-		if Planted(SecondaryIgnoresReceipts) && c.find(d.seq) == nil {
+		if plantedbug.Is(SecondaryIgnoresReceipts) && c.find(d.seq) == nil {
 			continue
 		}
 		c.acknowledge(d.acked)
@@ -227,7 +228,7 @@ func (t *Table) Commit(decree proto.Decree, batch []byte) {
 }
 
 func (t *Table) find(key clientKey) *client {
-	if Planted(IgnoreUser) {
+	if plantedbug.Is(IgnoreUser) {
 		key.user = ""
 	}
 	if c := t.recent; c != nil && c.key == key {
@@ -242,7 +243,7 @@ func (t *Table) find(key clientKey) *client {
 
 // use returns a client that is about to change, and creates it if necessary.
 func (t *Table) use(key clientKey) *client {
-	if Planted(IgnoreUser) {
+	if plantedbug.Is(IgnoreUser) {
 		key.user = ""
 	}
 	c := t.find(key)
@@ -277,7 +278,7 @@ func (t *Table) useDecoded(id uint64, user []byte) *client {
 
 // drop removes a client, and raises the horizon over its writes.
 func (t *Table) drop(c *client) {
-	if !Planted(EvictionKeepsHorizon) {
+	if !plantedbug.Is(EvictionKeepsHorizon) {
 		t.Forget(c.newest)
 	}
 	if t.users[c.key.user]--; t.users[c.key.user] == 0 {

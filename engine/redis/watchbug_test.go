@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"pegasus/engine/watch"
+	"pegasus/netcore/plantedbug"
 )
 
 func TestPlantedWatchMissesOnlyAChangeThatIsUndone(t *testing.T) {
-	watch.Plant(watch.CompareContents)
-	defer watch.Plant("")
+	plantedbug.Plant(watch.CompareContents)
+	defer plantedbug.Remove()
 	b := newBench(t)
 	b.do("hset k name ann")
 	token := b.watch("k")

@@ -6,6 +6,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -55,7 +56,7 @@ func (v avoidance) enoughWithout(id proto.NodeID) bool {
 			working++
 		}
 	}
-	return working >= int(v.c.MinReplicas(v.a)) || control.Planted(control.ProbationBelowMinimum)
+	return working >= int(v.c.MinReplicas(v.a)) || plantedbug.Is(control.ProbationBelowMinimum)
 }
 
 // betterPrimary returns the sound secondary with the fewest primaries that has good links to all
@@ -80,7 +81,7 @@ func (v avoidance) betterPrimary(also proto.NodeID) (best *member) {
 // of the exchange.
 func (v avoidance) exchange(now Now, primary *member, out *Effects) bool {
 	c := v.c
-	if primary == nil || !primary.probation && !primary.cutOff || control.Planted(control.NeverExchangePrimary) {
+	if primary == nil || !primary.probation && !primary.cutOff || plantedbug.Is(control.NeverExchangePrimary) {
 		return false
 	}
 	as := c.asks[v.g]
@@ -112,7 +113,7 @@ func (v avoidance) relieve(primary *member) (act action, ok bool) {
 		return act, false
 	}
 	badLink := slices.ContainsFunc(v.p.Secondaries, func(id proto.NodeID) bool { return v.c.network.LinkOnProbation(primary.id, id) })
-	if primary.probation && !control.Planted(control.KeepSlowPrimary) || badLink {
+	if primary.probation && !plantedbug.Is(control.KeepSlowPrimary) || badLink {
 		if best := v.betterPrimary(proto.NodeID{}); best != nil {
 			return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: primary}, true
 		}
@@ -171,7 +172,7 @@ func (v avoidance) restore(now Now, primary *member, out *Effects) (act action, 
 // proposeStandby sends a proposal that changes no configuration, so it is not tracked like other
 // proposals.
 func (v avoidance) proposeStandby(now Now, id proto.NodeID, primary *member, out *Effects) {
-	if now.Mono >= v.c.standbyAgain[v.g] && !control.Planted(control.NoStandby) {
+	if now.Mono >= v.c.standbyAgain[v.g] && !plantedbug.Is(control.NoStandby) {
 		v.c.standbyAgain[v.g] = now.Mono + int64(assignTimeout)
 		v.c.sendProposal(now, v.g, action{typ: proto.CTAddSecondary, node: id, to: primary, standby: true}, out)
 	}

@@ -7,6 +7,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -216,7 +217,7 @@ func (c *Core) newcomer(g proto.GPID, p *state.Partition) *member {
 	if as := c.asks[g]; as != nil {
 		avoid = as.avoid
 	}
-	frozen := c.autoFrozen() && !control.Planted(control.CopyWhileFrozen)
+	frozen := c.autoFrozen() && !plantedbug.Is(control.CopyWhileFrozen)
 	for _, n := range slices.Backward(p.LastDrops) {
 		m := c.byID[n]
 		if m == nil || !c.takes(m) && !c.rejoinsFull(m, g, p) || p.IsMember(n) || c.st.BlackListed(n) || !frozen && (n == avoid || c.crowds(g.App, p, n)) ||

@@ -10,6 +10,7 @@ import (
 	"pegasus/metasvc/state"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/health/problem"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -48,7 +49,7 @@ func (n network) report(now Now, from *member, r *proto.LinkReport) {
 // answersPeers reports whether other servers still hear a server. Their reports expire early enough
 // not to delay the detection of a death.
 func (n network) answersPeers(now Now, m *member) bool {
-	return m.vouched != 0 && now.Mono-m.vouched <= int64(n.c.opt.Grace*2/3) && !control.Planted(control.DeadIfLeaderDeaf)
+	return m.vouched != 0 && now.Mono-m.vouched <= int64(n.c.opt.Grace*2/3) && !plantedbug.Is(control.DeadIfLeaderDeaf)
 }
 
 // detectFailure updates the state of a server whose heartbeats have stopped.
@@ -76,8 +77,8 @@ func (n network) enabled() bool {
 	if value, set := n.c.st.Options()[state.OptProbation]; set {
 		on = value == "true"
 	}
-	return (on || control.Planted(control.ProbationAlwaysOn)) && n.c.st.ClusterVersion() >= clusterversion.Probation &&
-		!control.Planted(control.NoProbation)
+	return (on || plantedbug.Is(control.ProbationAlwaysOn)) && n.c.st.ClusterVersion() >= clusterversion.Probation &&
+		!plantedbug.Is(control.NoProbation)
 }
 
 // judge updates the verdicts, and queues the partitions of the affected servers.

@@ -6,6 +6,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -65,7 +66,7 @@ func (c *Core) autoFrozen() bool {
 
 // frozenFor reports whether the function level forbids a change that a server asks for.
 func (c *Core) frozenFor(change proto.ConfigType) bool {
-	if change == proto.CTAssignPrimary || change == proto.CTRegisterChild || control.Planted(control.FreezeStopsFailOver) {
+	if change == proto.CTAssignPrimary || change == proto.CTRegisterChild || plantedbug.Is(control.FreezeStopsFailOver) {
 		return c.Level() <= proto.LevelFreezed
 	}
 	return c.WantedLevel() <= proto.LevelFreezed

@@ -8,6 +8,7 @@ import (
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -107,7 +108,7 @@ func (c *Core) reconcile(now Now, g proto.GPID, p *state.Partition, out *Effects
 		}
 	}
 	next := recovery.SkipBallots(highest, now)
-	if control.Planted(control.ReconcileWithoutGap) {
+	if plantedbug.Is(control.ReconcileWithoutGap) {
 		next = highest + 1
 	}
 	switch best, _ := recovery.ChooseReplica(candidates); {

@@ -3,6 +3,7 @@ package clustertime
 import (
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -15,7 +16,7 @@ type Keeper struct {
 }
 
 func (k *Keeper) offsetAt(now Reading) int64 {
-	if k.status == proto.ClockLocal || planted(TrustLocalClock) {
+	if k.status == proto.ClockLocal || plantedbug.Is(TrustLocalClock) {
 		return now.offset()
 	}
 	return k.offset
@@ -42,23 +43,23 @@ func (k *Keeper) Report(now Reading, echo int64) *proto.ClockReport {
 
 // Follow takes the time from the meta leader's report, which is nil from an earlier release.
 func (k *Keeper) Follow(now Reading, leader *proto.ClockReport) {
-	if !usable(leader, now) || leader.Status == proto.ClockLocal || leader.Status < k.status && !planted(FollowEstimate) {
+	if !usable(leader, now) || leader.Status == proto.ClockLocal || leader.Status < k.status && !plantedbug.Is(FollowEstimate) {
 		return
 	}
 	given := spanOf(leader.Time, leader, now)
-	if planted(IgnoreDelay) {
+	if plantedbug.Is(IgnoreDelay) {
 		given.hi = given.lo
 	}
-	if k.disputes(now, given) && !planted(NeverDispute) {
+	if k.disputes(now, given) && !plantedbug.Is(NeverDispute) {
 		return
 	}
 	k.adjust(now, given)
-	if !k.confirmed() && given.hi-given.lo > Patience.Microseconds() && !planted(ConfirmLateAnswer) {
+	if !k.confirmed() && given.hi-given.lo > Patience.Microseconds() && !plantedbug.Is(ConfirmLateAnswer) {
 		k.status = proto.ClockProvisional // the time may be off by the whole delay
 		return
 	}
 	k.status, k.since, k.jump = leader.Status, leader.Since, leader.Jump
-	if planted(ForgetTimeline) {
+	if plantedbug.Is(ForgetTimeline) {
 		k.since = 0
 	}
 }
@@ -70,7 +71,7 @@ func (k *Keeper) disputes(now Reading, given span) bool {
 		k.disputed = 0
 	} else if k.disputed == 0 {
 		k.disputed = now.Mono
-	} else if now.Mono-k.disputed >= Patience.Microseconds() && !planted(DisputeForever) {
+	} else if now.Mono-k.disputed >= Patience.Microseconds() && !plantedbug.Is(DisputeForever) {
 		k.disputed = 0
 	}
 	return k.disputed != 0

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -58,20 +59,20 @@ func (p *Poll) Decide(now Reading, k *Keeper, self string, electorate []string) 
 	k.disputed = 0
 	t := p.count(now, self, electorate)
 	agreed, ok := t.majority()
-	if planted(LeaderTrustsOwnClock) {
+	if plantedbug.Is(LeaderTrustsOwnClock) {
 		agreed = point(now.offset())
 	}
 	switch {
 	case ok && k.confirmed():
 		old := k.offset
 		k.adjust(now, agreed)
-		if !point(old).near(point(k.offset), MinJump) && !planted(NoNewTimeline) {
+		if !point(old).near(point(k.offset), MinJump) && !plantedbug.Is(NoNewTimeline) {
 			k.since, k.jump = now.Mono+k.offset, k.offset-old
 		}
 	case ok:
 		k.adjust(now, agreed)
 		k.status, k.since, k.jump = proto.ClockConfirmed, now.Mono+k.offset, 0
-		if c := t.carrier(); c != nil && (c.carried.near(point(k.offset), MinJump) || planted(TimelineSpansJump)) && !planted(RestartBeginsTimeline) {
+		if c := t.carrier(); c != nil && (c.carried.near(point(k.offset), MinJump) || plantedbug.Is(TimelineSpansJump)) && !plantedbug.Is(RestartBeginsTimeline) {
 			k.since, k.jump = c.since, c.jump
 		} else if c != nil {
 			k.jump = k.offset - c.carried.lo
@@ -85,19 +86,19 @@ func (p *Poll) Decide(now Reading, k *Keeper, self string, electorate []string) 
 // other servers have carried over its restart is confirmed again if a wall clock supports it.
 func (p *Poll) estimate(now Reading, k *Keeper, t *tally) {
 	c := t.carrier()
-	if c == nil || planted(IgnoreCarriedTime) {
+	if c == nil || plantedbug.Is(IgnoreCarriedTime) {
 		// In a tie the earlier clock wins, because it hides no live record.
 		median := t.firstMajority(t.present()-1, func(a, b vote) int { return cmp.Compare(a.wall.hi, b.wall.hi) })
 		k.adjust(now, median.wall)
 		k.status, p.waiting = proto.ClockProvisional, 0
-		if planted(ConfirmEstimate) {
+		if plantedbug.Is(ConfirmEstimate) {
 			k.status = proto.ClockConfirmed
 		}
 		return
 	}
 	k.adjust(now, c.carried)
 	k.status, p.waiting = proto.ClockProvisional, cmp.Or(p.waiting, now.Mono)
-	if now.Mono-p.waiting >= Patience.Microseconds() && (t.weightNear(c.carried) > 0 || planted(ConfirmUnsupported)) {
+	if now.Mono-p.waiting >= Patience.Microseconds() && (t.weightNear(c.carried) > 0 || plantedbug.Is(ConfirmUnsupported)) {
 		k.status, k.since, k.jump = proto.ClockConfirmed, c.since, c.jump
 	}
 }
@@ -114,7 +115,7 @@ const hostWeight = 720720
 
 func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
 	maps.DeleteFunc(p.votes, func(_ string, v vote) bool {
-		return now.Mono-v.at > voteLife.Microseconds() && !planted(KeepOldVotes)
+		return now.Mono-v.at > voteLife.Microseconds() && !plantedbug.Is(KeepOldVotes)
 	})
 	servers := map[string]int64{hostOf(self): 1}
 	for _, s := range electorate {
@@ -126,7 +127,7 @@ func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
 	t.votes = append(make([]vote, 0, len(electorate)+1), vote{wall: point(now.offset()), weight: t.total})
 	for _, s := range electorate {
 		v, heard := p.votes[s]
-		if v.abstains || !heard && planted(MajorityOfHeard) {
+		if v.abstains || !heard && plantedbug.Is(MajorityOfHeard) {
 			continue
 		}
 		v.weight = hostWeight / servers[hostOf(s)]
@@ -139,7 +140,7 @@ func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
 }
 
 func hostOf(address string) string {
-	if planted(VotePerServer) {
+	if plantedbug.Is(VotePerServer) {
 		return address
 	}
 	return address[:max(0, strings.LastIndexByte(address, ':'))]
@@ -154,7 +155,7 @@ func (t *tally) majority() (agreed span, ok bool) {
 	}
 	agreed.lo = t.firstMajority(t.total, func(a, b vote) int { return cmp.Compare(b.wall.lo, a.wall.lo) }).wall.lo
 	agreed.hi = t.firstMajority(t.total, func(a, b vote) int { return cmp.Compare(a.wall.hi, b.wall.hi) }).wall.hi
-	if planted(MajorityWithoutAgreement) {
+	if plantedbug.Is(MajorityWithoutAgreement) {
 		return point(agreed.hi), true
 	}
 	return agreed, agreed.hi-agreed.lo <= Agreement.Microseconds() && 2*t.weightNear(agreed) > t.total

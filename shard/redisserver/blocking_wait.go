@@ -11,6 +11,7 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/limits/membudget"
@@ -210,7 +211,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		next = b.started + int64(max(b.timeout, b.conn.calls.longestWait()))
 	}
 	if now >= next {
-		b.reply = b.timeoutReply(empty || planted(EmptyWithoutRead))
+		b.reply = b.timeoutReply(empty || plantedbug.Is(EmptyWithoutRead))
 		return next
 	}
 	if i == len(b.waits) {

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -154,8 +155,8 @@ func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 		follows = follows || uses.writes > 0
 	}
 	if write && (follows || len(c.queue.list) > 0 ||
-		tags.several && c.stores.anyUnanswered(&c.replies) && !planted(CrossWithoutWaiting) ||
-		signals && c.stores.unanswered(tags.hashes[0], &c.replies) && !planted(SignalWithoutWaiting)) {
+		tags.several && c.stores.anyUnanswered(&c.replies) && !plantedbug.Is(CrossWithoutWaiting) ||
+		signals && c.stores.unanswered(tags.hashes[0], &c.replies) && !plantedbug.Is(SignalWithoutWaiting)) {
 		return afterWrites
 	}
 	return startsNow
@@ -178,7 +179,7 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 		c.guardNext()
 	}
 	// Without crossings, the queue is empty too.
-	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || planted(OvertakeCrossing)) {
+	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || plantedbug.Is(OvertakeCrossing)) {
 		if c.couldOvertake(cmd) {
 			return postpone
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/netcore/plantedbug"
 )
 
 // A client that ends its input may still read the replies, or it may have timed out and be sending
@@ -45,7 +46,7 @@ func (d *departure) timedOut() bool { return d.waited >= minClientTimeout }
 // forbidsWait reports whether a request that began at a time must not wait for a route any longer.
 // A second is enough to refresh a stale route, and too short for a failover.
 func (d *departure) forbidsWait(began, now int64) bool {
-	return d.ended && (d.timedOut() || now-began >= int64(stuckAfter-d.forgone)) && !planted(WaitOutFailover)
+	return d.ended && (d.timedOut() || now-began >= int64(stuckAfter-d.forgone)) && !plantedbug.Is(WaitOutFailover)
 }
 
 // forgo counts the wait of a call that is abandoned. Several short ones would outlast a failover.
@@ -67,7 +68,7 @@ func (c *Conn) Idle() bool { return c.replies.idle() }
 func (c *Conn) PeerEnded() {
 	d, l := &c.departure, &c.calls
 	d.ended, d.at = true, c.host.Now()
-	if planted(DropInputAtHalfClose) {
+	if plantedbug.Is(DropInputAtHalfClose) {
 		c.stop()
 	}
 	switch {
@@ -102,7 +103,7 @@ func (c *Conn) PeerEnded() {
 // watchCrossings cancels the writes across hash keys that have been unanswered for some time. Only
 // their homes know whether they wait for a lock or a failover. The others still get their replies.
 func (c *Conn) watchCrossings(patience time.Duration) {
-	if c.closed || planted(WaitOutFailover) {
+	if c.closed || plantedbug.Is(WaitOutFailover) {
 		return
 	}
 	before := c.host.Now() - int64(patience)
@@ -159,7 +160,7 @@ func (l *calls) allSentBefore(at int64) bool {
 
 // stop makes a connection send no further request, if its client has ended its input.
 func (c *Conn) stop() {
-	if d := &c.departure; !d.ended || d.stopped || planted(WaitOutFailover) {
+	if d := &c.departure; !d.ended || d.stopped || plantedbug.Is(WaitOutFailover) {
 		return
 	}
 	c.departure.stopped = true

@@ -6,6 +6,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -50,7 +51,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	// must not wait for the script that is suspended until its result.
 	oldest := l.list[l.next]
 	awaited := oldest.deferred && call.then != nil
-	if layout.Spread && call != oldest && !awaited && !planted(SpreadAllAtOnce) {
+	if layout.Spread && call != oldest && !awaited && !plantedbug.Is(SpreadAllAtOnce) {
 		l.wait(call)
 		return false
 	}
@@ -90,7 +91,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	default:
 		in, number := call.scope, call.answer
 		cmd.words, cmd.write, call.handedOver = cloneWords(cmd.words), cmd.Write, true
-		if planted(SkipEndOfSplitCall) {
+		if plantedbug.Is(SkipEndOfSplitCall) {
 			call.turn = nil
 		}
 		l.finish(call, []byte(tableReplaced))

@@ -12,6 +12,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -109,7 +110,7 @@ type scanStep struct {
 
 // cursorMask returns the mask of the cursors for a map. Servers of earlier releases use none.
 func (s *Server) cursorMask(m *route.Map) uint64 {
-	if !s.hasVersion(clusterversion.ResumedScans) || planted(KeepCursor) {
+	if !s.hasVersion(clusterversion.ResumedScans) || plantedbug.Is(KeepCursor) {
 		return 0
 	}
 	// A CRC, like the ID, is linear: the masks of two counts would turn a position into its neighbour.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"pegasus/clientlib/route"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -24,7 +25,7 @@ func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte)
 func (c *Conn) direct(call *Call, m *route.Map, share route.Share, words ...[]byte) {
 	hash := share.Hash()
 	call.part = m.Partition(hash)
-	if planted(TrustRoutes) {
+	if plantedbug.Is(TrustRoutes) {
 		hash = uint64(call.part)
 	}
 	c.calls.rehash(call, hash)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -103,7 +104,7 @@ func (c *Conn) sendQueue() {
 		if n == 1 || failsEveryWrite(text) || text[0] != '-' {
 			return c.answerBatch(batch, text), true
 		}
-		for i := 0; planted(ResendToSelectedTable) && i < n; i++ {
+		for i := 0; plantedbug.Is(ResendToSelectedTable) && i < n; i++ {
 			batch[i].scope = c.db.scope
 		}
 		c.countQueued(len(req.Commands))

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"pegasus/consensus/cut"
-	"pegasus/metasvc/core"
+	"pegasus/metasvc/core/control"
 )
 
 // findWithBackups is the part of TestPlantedBugs for backups.
@@ -24,13 +24,13 @@ func findWithBackups(t *testing.T, seeds recordedSeeds) {
 			run = checkedBy("cut-pause")
 		}
 		if chosen(string(b)) {
-			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(cut.Plant, b, run), run) })
+			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), planted(b, run), run) })
 		}
 	}
-	for _, b := range core.BackupBugs {
+	for _, b := range control.BackupBugs {
 		run := checkedBy("cut")
 		if chosen(string(b)) {
-			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(core.Plant, b, run), run) })
+			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), planted(b, run), run) })
 		}
 	}
 }

@@ -10,8 +10,9 @@ import (
 	"testing"
 
 	"pegasus/consensus"
-	"pegasus/metasvc/core"
+	"pegasus/metasvc/core/control"
 	"pegasus/netcore/health/integrity"
+	"pegasus/netcore/plantedbug"
 	"pegasus/shard/sim/walk"
 )
 
@@ -44,20 +45,20 @@ func TestPlantedBugs(t *testing.T) {
 			seeds.find(t, b.String(), planted(b, run), run)
 		})
 	}
-	for _, b := range core.Bugs {
+	for _, b := range control.Bugs {
 		if run := inClusters(inPairs); b == "skip-without-clock" && chosen(string(b)) {
-			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(core.Plant, b, run), run) })
+			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), planted(b, run), run) })
 			continue
 		}
-		findInEndings(t, seeds, string(b), intrusionsRow, core.Plant, b)
+		findInEndings(t, seeds, string(b), intrusionsRow, b)
 	}
-	for _, b := range core.VersionBugs {
+	for _, b := range control.VersionBugs {
 		if run := inClusters(upgrading); chosen(string(b)) {
-			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(core.Plant, b, run), run) })
+			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), planted(b, run), run) })
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(integrityBugs)) {
-		findInEndings(t, seeds, name, failuresRow, integrity.Plant, integrityBugs[name])
+		findInEndings(t, seeds, name, failuresRow, integrityBugs[name])
 	}
 	findInScenarios(t, seeds)
 	findWithClocks(t, seeds)
@@ -80,9 +81,9 @@ var integrityBugs = map[string]integrity.Bug{
 	"replace-last-copy": integrity.ReplaceLastCopy, "trust-unverified": integrity.TrustUnverified,
 }
 
-func findInEndings[B any](t *testing.T, seeds recordedSeeds, name string, row uint64, plant func(B), b B) {
+func findInEndings(t *testing.T, seeds recordedSeeds, name string, row uint64, b any) {
 	if run := inClusters(ending(row)); chosen(name) {
-		t.Run(name, func(t *testing.T) { seeds.find(t, name, plantedBy(plant, b, run), run) })
+		t.Run(name, func(t *testing.T) { seeds.find(t, name, planted(b, run), run) })
 	}
 }
 
@@ -114,14 +115,10 @@ func inClusters(options func(seed uint64) Options) trial {
 }
 
 // planted makes a trial run with a bug.
-func planted(b consensus.Bug, run trial) trial { return plantedBy(consensus.Plant, b, run) }
-
-// plantedBy does so for the bugs of any package. The zero value of B is no bug.
-func plantedBy[B any](plant func(B), b B, run trial) trial {
+func planted(b any, run trial) trial {
 	return func(seed uint64) error {
-		var none B
-		plant(b)
-		defer plant(none)
+		plantedbug.Plant(b)
+		defer plantedbug.Remove()
 		return run(seed)
 	}
 }

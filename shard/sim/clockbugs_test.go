@@ -50,7 +50,7 @@ func findWithClocks(t *testing.T, seeds recordedSeeds) {
 				o.Only = exposing.checker
 				return o
 			})
-			seeds.find(t, string(b), plantedBy(clustertime.Plant, b, run), run)
+			seeds.find(t, string(b), planted(b, run), run)
 		})
 	}
 }

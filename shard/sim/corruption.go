@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/health/integrity"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -32,7 +33,7 @@ func (m *media) intact() bool {
 }
 
 // copyable reports whether a store may leave its disk.
-func (m *media) copyable() bool { return consensus.Planted(consensus.CopyUnverified) || m.intact() }
+func (m *media) copyable() bool { return plantedbug.Is(consensus.CopyUnverified) || m.intact() }
 
 func (r *replica) corrupt(since int64) {
 	s := r.n.s

@@ -10,6 +10,7 @@ import (
 	"pegasus/metasvc/core"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -110,7 +111,7 @@ func (m *meta) receive(c *conn, kind proto.PeerKind, seq uint64, body []byte) {
 		msg := new(proto.UpdateConfig)
 		decode(msg)
 		link := c.link
-		if msg.Type == proto.CTRegisterChild && consensus.Planted(consensus.OldChild) {
+		if msg.Type == proto.CTRegisterChild && plantedbug.Is(consensus.OldChild) {
 			link = m.forge(msg, link)
 		}
 		m.step(core.Update{Link: link, Seq: seq, Msg: msg})

@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"pegasus/metasvc/core"
+	"pegasus/metasvc/core/control"
 	"pegasus/netcore/health/linkhealth"
 )
 
@@ -40,14 +40,14 @@ var exposingScenario = map[string]string{
 // findInScenarios is the part of TestPlantedBugs for partial faults.
 func findInScenarios(t *testing.T, seeds recordedSeeds) {
 	for _, b := range linkhealth.Bugs {
-		findInScenario(t, seeds, linkhealth.Plant, b)
+		findInScenario(t, seeds, b)
 	}
-	for _, b := range core.NetworkBugs {
-		findInScenario(t, seeds, core.Plant, b)
+	for _, b := range control.NetworkBugs {
+		findInScenario(t, seeds, b)
 	}
 }
 
-func findInScenario[B ~string](t *testing.T, seeds recordedSeeds, plant func(B), b B) {
+func findInScenario[B ~string](t *testing.T, seeds recordedSeeds, b B) {
 	name := string(b)
 	if !chosen(name) {
 		return
@@ -58,6 +58,6 @@ func findInScenario[B ~string](t *testing.T, seeds recordedSeeds, plant func(B),
 			t.Fatal("exposingScenario names no scenario for this bug")
 		}
 		run := inClusters(func(seed uint64) Options { return DrawScenario(scenario, seed) })
-		seeds.find(t, name, plantedBy(plant, b, run), run)
+		seeds.find(t, name, planted(b, run), run)
 	})
 }

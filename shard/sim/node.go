@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/health/stall"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -151,7 +152,7 @@ func (n *node) pause(d int64, asleep bool) {
 		if n.life != life {
 			return
 		}
-		if asleep && consensus.Planted(consensus.ClockSleeps) {
+		if asleep && plantedbug.Is(consensus.ClockSleeps) {
 			n.base -= int64(float64(d) * n.rate)
 		}
 		n.beacon() // before anything else, so that the leases know
@@ -250,7 +251,7 @@ func (n *node) tick() {
 }
 
 func (n *node) sendLease(to proto.NodeID, m proto.LeaseMessage) {
-	if !consensus.Planted(consensus.StallUntold) {
+	if !plantedbug.Is(consensus.StallUntold) {
 		m.DiskDelay = n.watchdog.verdict.Delay
 	}
 	n.monitor.sending(to, &m)
@@ -298,7 +299,7 @@ func (n *node) buried(name proto.NodeID) {
 
 func (n *node) beacon() {
 	v := n.watchdog.verdict
-	if (v.Slow || v.Withdrawn) && !consensus.Planted(consensus.StallAccuses) {
+	if (v.Slow || v.Withdrawn) && !plantedbug.Is(consensus.StallAccuses) {
 		n.leases.Pause(n.clock())
 	}
 	if v.Withdrawn {

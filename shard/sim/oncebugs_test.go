@@ -23,14 +23,14 @@ var onceFocus = map[receipt.Bug]func(*Options){
 // findWithIDs is the part of TestPlantedBugs for writes with IDs.
 func findWithIDs(t *testing.T, seeds recordedSeeds) {
 	for _, b := range receipt.Bugs {
-		findByOnceChecker(t, seeds, receipt.Plant, b)
+		findByOnceChecker(t, seeds, b)
 	}
 	for _, b := range route.Bugs {
-		findByOnceChecker(t, seeds, route.Plant, b)
+		findByOnceChecker(t, seeds, b)
 	}
 }
 
-func findByOnceChecker[B ~string](t *testing.T, seeds recordedSeeds, plant func(B), b B) {
+func findByOnceChecker[B ~string](t *testing.T, seeds recordedSeeds, b B) {
 	run := inClusters(func(seed uint64) Options {
 		o := DrawOnce(seed)
 		if focus := onceFocus[receipt.Bug(b)]; focus != nil {
@@ -42,6 +42,6 @@ func findByOnceChecker[B ~string](t *testing.T, seeds recordedSeeds, plant func(
 		return o
 	})
 	if name := string(b); chosen(name) {
-		t.Run(name, func(t *testing.T) { seeds.find(t, name, plantedBy(plant, b, run), run) })
+		t.Run(name, func(t *testing.T) { seeds.find(t, name, planted(b, run), run) })
 	}
 }

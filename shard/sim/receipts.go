@@ -8,6 +8,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/receipt"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -41,12 +42,12 @@ func (k *receiptKeeper) open() {
 	k.table.Reset()
 	k.reaches = m.store.AppliedDecree()
 	switch saved := m.receipts; {
-	case saved.snapshot != nil && (saved.reaches >= k.reaches || receipt.Planted(receipt.RestoreOldSnapshot)):
+	case saved.snapshot != nil && (saved.reaches >= k.reaches || plantedbug.Is(receipt.RestoreOldSnapshot)):
 		err := k.table.Restore(saved.snapshot)
 		invariant.Assertf(err == nil, "snapshot of receipts: %v", err)
 		k.reaches = max(k.reaches, saved.reaches)
 		counts.Restored++
-	case k.reaches > 0 && !receipt.Planted(receipt.CopyKeepsHorizon):
+	case k.reaches > 0 && !plantedbug.Is(receipt.CopyKeepsHorizon):
 		k.table.Forget(saved.newest + receipt.MaxLead.Microseconds())
 		counts.Forgotten++
 	}
@@ -65,7 +66,7 @@ func (k *receiptKeeper) save() { k.r.media.receipts = k.saved() }
 
 // forChild returns the receipts with which the child of a split starts.
 func (k *receiptKeeper) forChild() savedReceipts {
-	if receipt.Planted(receipt.ChildStartsEmpty) {
+	if plantedbug.Is(receipt.ChildStartsEmpty) {
 		return savedReceipts{}
 	}
 	return k.saved()

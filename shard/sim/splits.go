@@ -3,6 +3,7 @@ package sim
 import (
 	"pegasus/consensus"
 	"pegasus/consensus/split"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -216,7 +217,7 @@ func (n *node) clearChild(child int) (cleared, closes bool) {
 func (r *replica) makeChild(child int, at proto.Decree, finish func(bool)) {
 	n, store, newest := r.n, r.media.store, r.machine.Timestamp()
 	r.errand(4*n.diskTime(), func() {
-		elsewhere := store.AppliedDecree() != at && !consensus.Planted(consensus.MakeElsewhere)
+		elsewhere := store.AppliedDecree() != at && !plantedbug.Is(consensus.MakeElsewhere)
 		if !r.life.Open() || n.media[child] != nil || elsewhere {
 			finish(false)
 			return

@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/health/diskspeed"
 	"pegasus/netcore/health/stall"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -73,10 +74,10 @@ func (n *node) watchDisk() {
 		oldest = w.probeSince
 	}
 	v := w.detector.Observe(now, oldest)
-	if consensus.Planted(consensus.StallKeepsLeases) {
+	if plantedbug.Is(consensus.StallKeepsLeases) {
 		v.Withdrawn = false
 	}
-	if consensus.Planted(consensus.StallEndless) && w.verdict.Withdrawn {
+	if plantedbug.Is(consensus.StallEndless) && w.verdict.Withdrawn {
 		v.Withdrawn = true
 	}
 	if v.Withdrawn && !w.verdict.Withdrawn {

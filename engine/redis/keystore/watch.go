@@ -7,6 +7,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/watch"
+	"pegasus/netcore/plantedbug"
 )
 
 // A watch ends with a write to its key (package watch), with the expiry of a field, or when the key
@@ -17,7 +18,7 @@ import (
 func (w *Tx) WatchToken(name []byte, serial uint64) []byte {
 	k := w.Open(name)
 	k.Exists()
-	if watch.Planted(watch.CompareContents) {
+	if plantedbug.Is(watch.CompareContents) {
 		return k.contentDigest()
 	}
 	if k.kind == KindHash && k.soonest != 0 {
@@ -33,7 +34,7 @@ const tokenLen = 8 + 8 + 1
 
 // Unmodified reports whether a key has not been modified since WatchToken.
 func (w *Tx) Unmodified(name, token []byte) bool {
-	if watch.Planted(watch.CompareContents) {
+	if plantedbug.Is(watch.CompareContents) {
 		return string(token) == string(w.WatchToken(name, 0))
 	}
 	if len(token) != tokenLen || !w.CrossTag && !w.WatchIntact(name, token) {

@@ -8,6 +8,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -216,7 +217,7 @@ func (c *Controller) RecordBarrier(now control.Now, m control.Server, msg *proto
 		return
 	}
 	switch t.pending -= int(msg.Passed); {
-	case phase == cutHolding && (t.pending == 0 || control.Planted(control.ReleaseBeforeAllHold)):
+	case phase == cutHolding && (t.pending == 0 || plantedbug.Is(control.ReleaseBeforeAllHold)):
 		run.sendBarrier(t, cutReleasing, out)
 	case t.pending == 0:
 		t.phase, t.primaries, t.waiting, t.again = cutUploading, nil, "", 0

@@ -9,6 +9,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/versiongate"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -75,9 +76,9 @@ func (c *Controller) foreign(msg *proto.NodeHello) string {
 		"If the meta servers have lost their state, restore a meta backup or run recover"
 	ours, registered := c.State().ClusterUUID(), c.State().Node(msg.Node) != nil
 	switch {
-	case msg.ClusterName != "" && msg.ClusterName != c.opt.ClusterName && !control.Planted(control.AdmitOtherName):
+	case msg.ClusterName != "" && msg.ClusterName != c.opt.ClusterName && !plantedbug.Is(control.AdmitOtherName):
 		return fmt.Sprintf("its cluster_name is %q, that of the meta servers %q", msg.ClusterName, c.opt.ClusterName)
-	case control.Planted(control.AdmitOtherCluster):
+	case plantedbug.Is(control.AdmitOtherCluster):
 		return ""
 	case msg.Cluster.Conflicts(ours):
 		return fmt.Sprintf("its data belongs to cluster %v, not to %v%s", msg.Cluster, ours, remedy)
@@ -114,7 +115,7 @@ func (c *Controller) recognizes(apps []proto.AppInfo) bool {
 // stale data would replace the original at the next restart of the original.
 func (c *Controller) duplicate(link uint64, msg *proto.NodeHello, entry *refusedServer) (kind, reason string) {
 	old, m := c.State().Node(msg.Node), c.Member(msg.Node)
-	if old == nil || control.Planted(control.AdmitClone) {
+	if old == nil || plantedbug.Is(control.AdmitClone) {
 		return "", ""
 	}
 	clone := msg.Duplicate || entry.problem.Kind == proto.ProblemClonedServer

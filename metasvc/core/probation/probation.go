@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/core/control"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -114,7 +115,7 @@ func (t *Tracker) Report(now int64, from proto.NodeID, r *proto.LinkReport, regi
 	for _, f := range faults {
 		peer := t.servers[f.Peer]
 		peer.linkMillis = f.Millis
-		if !s.suspect() && !peer.suspect() && peer.reports(from) && !control.Planted(control.IgnoreBadLinks) {
+		if !s.suspect() && !peer.suspect() && peer.reports(from) && !plantedbug.Is(control.IgnoreBadLinks) {
 			t.noteLink(now, linkOf(from, f.Peer), f)
 		}
 	}
@@ -208,7 +209,7 @@ func (t *Tracker) judgeServers(now int64, c Cluster) (changed []proto.NodeID) {
 			suspects++
 		}
 	}
-	if !c.Enabled || 2*suspects >= c.Total && !control.Planted(control.ProbationForMajority) {
+	if !c.Enabled || 2*suspects >= c.Total && !plantedbug.Is(control.ProbationForMajority) {
 		return changed
 	}
 	for _, id := range due {
@@ -241,7 +242,7 @@ func (t *Tracker) examine(now int64, id proto.NodeID, s *server, c Cluster) {
 	s.accused, s.peers = accusers, max(peers, accusers)
 	slowDisk, unprovenDisk := t.examineDisk(now, id, s, c)
 	switch {
-	case accusers >= 2 && 2*accusers > peers || accusers == 1 && control.Planted(control.ProbationByOnePeer):
+	case accusers >= 2 && 2*accusers > peers || accusers == 1 && plantedbug.Is(control.ProbationByOnePeer):
 		s.observe(now, kind)
 		s.millis = s.linkMillis
 	case slowDisk:

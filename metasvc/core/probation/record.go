@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/core/control"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -62,11 +63,11 @@ func (r *record) pardon() { *r = record{active: r.active} }
 // term returns how long the subject must be sound. A single clean outage is no reason for distrust.
 func (r *record) term() int64 {
 	switch {
-	case r.probations == 0, r.probations == 1 && r.kind == proto.LinkSilent, control.Planted(control.ReadmitAtOnce):
+	case r.probations == 0, r.probations == 1 && r.kind == proto.LinkSilent, plantedbug.Is(control.ReadmitAtOnce):
 		return 0
-	case control.Planted(control.NeverReadmit):
+	case plantedbug.Is(control.NeverReadmit):
 		return int64(1000 * time.Hour)
-	case control.Planted(control.TermDoesNotGrow):
+	case plantedbug.Is(control.TermDoesNotGrow):
 		return int64(FirstTerm)
 	}
 	return int64(min(FirstTerm<<min(r.probations-1, 8), LongestTerm))

@@ -3,6 +3,7 @@ package recovery
 import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -14,14 +15,14 @@ import (
 // IsAhead reports whether a replica knows a configuration that its register has never had.
 func IsAhead(id proto.NodeID, r *proto.ReplicaReport, p *state.Partition) bool {
 	usurped := r.Ballot == p.Ballot && r.Role == RolePrimary && !p.Primary.IsZero() && p.Primary != id
-	return r.Failure == "" && (r.Ballot > p.Ballot || usurped) && !control.Planted(control.KeepStaleRegister)
+	return r.Failure == "" && (r.Ballot > p.Ballot || usurped) && !plantedbug.Is(control.KeepStaleRegister)
 }
 
 // SkipBallots returns a ballot above all that unreachable replicas may know, given the highest
 // known one. The lost part of the meta state may have skipped ballots too, so the result grows with
 // the wall clock.
 func SkipBallots(known proto.Ballot, now control.Now) proto.Ballot {
-	if control.Planted(control.SkipWithoutClock) {
+	if plantedbug.Is(control.SkipWithoutClock) {
 		return known + proto.BallotGap
 	}
 	return max(known+proto.BallotGap, proto.Ballot(now.Unix)*proto.BallotGap)
@@ -57,7 +58,7 @@ func (c *Controller) startedCold() bool {
 func (c *Controller) awaitsReports(now control.Now, asker control.Member, p *state.Partition) bool {
 	grace := int64(c.opt.Grace)
 	switch {
-	case !c.startedCold() || p.Primary.IsZero() || control.Planted(control.GrantBeforeReports):
+	case !c.startedCold() || p.Primary.IsZero() || plantedbug.Is(control.GrantBeforeReports):
 		return false
 	case now.Mono-asker.Welcomed() < grace && c.unheardMembers(p) > 0:
 		return true
@@ -77,7 +78,7 @@ func (c *Controller) awaitsReports(now control.Now, asker control.Member, p *sta
 func (c *Controller) MustDefer(now control.Now, asker control.Member, u *proto.UpdateConfig) bool {
 	g := u.Config.GPID
 	p := c.State().Partition(g)
-	if c.Ahead(g) && !control.Planted(control.GrantWhileAhead) || c.awaitsReports(now, asker, p) {
+	if c.Ahead(g) && !plantedbug.Is(control.GrantWhileAhead) || c.awaitsReports(now, asker, p) {
 		return true
 	}
 	switch u.Type {
@@ -101,5 +102,5 @@ func (c *Controller) LeavesAlone(u *proto.UpdateConfig) bool {
 	p := c.State().Partition(u.Config.GPID)
 	removes := u.Type == proto.CTRemove || u.Type == proto.CTDowngradeToInactive ||
 		u.Type == proto.CTUpgradeToPrimary && u.Node == u.From
-	return removes && p.Members() == 2 && c.unconfirmed(p) && !control.Planted(control.AloneWithoutGap)
+	return removes && p.Members() == 2 && c.unconfirmed(p) && !plantedbug.Is(control.AloneWithoutGap)
 }

@@ -10,6 +10,7 @@ import (
 	"pegasus/metasvc/state"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/health/problem"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -31,7 +32,7 @@ func Incompatible(s *state.State, msg *proto.NodeHello) string {
 
 // Supports reports whether a server with this newest version can take part in the cluster.
 func Supports(newest proto.ClusterVersion, s *state.State) bool {
-	return clusterversion.OrBaseline(newest) >= s.ClusterVersion() || control.Planted(control.AdmitOldRelease)
+	return clusterversion.OrBaseline(newest) >= s.ClusterVersion() || plantedbug.Is(control.AdmitOldRelease)
 }
 
 // Adopt raises the version for an admitted server, and reports whether it has proposed that. The
@@ -39,7 +40,7 @@ func Supports(newest proto.ClusterVersion, s *state.State) bool {
 // a newer version proves that the meta state is older than a finalization.
 func Adopt(l control.Leader, msg *proto.NodeHello, first bool, out *control.Effects) bool {
 	s, to := l.State(), msg.ClusterVersion
-	if control.Planted(control.ForgetFinalization) {
+	if plantedbug.Is(control.ForgetFinalization) {
 		to = 0
 	}
 	if first && msg.Cluster.IsZero() && len(s.Tables()) == 0 {
@@ -78,9 +79,9 @@ func Finalize(l control.Leader, r *FinalizeRequest) (state.Body, state.Result) {
 	var obstacles []string
 	check := func(role string, s Server) {
 		switch {
-		case !s.Reachable && !control.Planted(control.FinalizeWithoutAbsent):
+		case !s.Reachable && !plantedbug.Is(control.FinalizeWithoutAbsent):
 			obstacles = append(obstacles, fmt.Sprintf("%s server %s is not available", role, s.Address))
-		case s.Reachable && s.Newest < clusterversion.Latest && !control.Planted(control.FinalizeWithOld):
+		case s.Reachable && s.Newest < clusterversion.Latest && !plantedbug.Is(control.FinalizeWithOld):
 			obstacles = append(obstacles, fmt.Sprintf("%s server %s runs an older release", role, s.Address))
 		}
 	}
@@ -102,7 +103,7 @@ func Finalize(l control.Leader, r *FinalizeRequest) (state.Body, state.Result) {
 		return control.Refuse(proto.ErrInvalidState, "every server must run release %s or later, or be removed from the cluster: %s",
 			to.Release, strings.Join(obstacles, "; "))
 	}
-	if !confirmed && !control.Planted(control.FinalizeUnconfirmed) {
+	if !confirmed && !plantedbug.Is(control.FinalizeUnconfirmed) {
 		return control.Refuse(proto.ErrTryAgain, "waiting for a heartbeat of every replica server")
 	}
 	return &state.RaiseVersion{To: to}, state.Result{}

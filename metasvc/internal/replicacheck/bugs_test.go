@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"pegasus/netcore/health/integrity"
+	"pegasus/netcore/plantedbug"
 )
 
 func TestPlantedBugs(t *testing.T) {
-	defer integrity.Plant(integrity.NoBug)
+	defer plantedbug.Remove()
 	for bug := integrity.IgnoreValue; bug <= integrity.TrustUnverified; bug++ {
-		integrity.Plant(bug)
+		plantedbug.Plant(bug)
 		if err := runScenarios(); err == nil {
 			t.Errorf("no scenario notices bug %d", bug)
 		} else {

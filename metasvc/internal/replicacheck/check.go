@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"pegasus/netcore/health/integrity"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -118,7 +119,7 @@ func (r *run) narrow(cl Cluster, p *Partition, digests []proto.ContentDigest, ve
 	k.job.addFailure(p.Name + ": " + finding)
 	r.conclude(cl, p, finding)
 	r.finishCheck(cl)
-	if len(minority) == 0 && len(p.Members) < p.Wanted && !integrity.Planted(integrity.ForgetTie) {
+	if len(minority) == 0 && len(p.Members) < p.Wanted && !plantedbug.Is(integrity.ForgetTie) {
 		r.check = &check{tied: len(p.Members)}
 	}
 }

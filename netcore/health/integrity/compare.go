@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -36,11 +37,11 @@ func Compare(digests []proto.ContentDigest, at int64) (Verdict, error) {
 		switch d := &digests[i]; {
 		case len(d.Buckets) != 8*buckets:
 			return Verdict{}, errMalformed
-		case d.Decree != digests[0].Decree && !Planted(CompareAnyDecree):
+		case d.Decree != digests[0].Decree && !plantedbug.Is(CompareAnyDecree):
 			return Verdict{}, errDecree
 		case d.Settings != digests[0].Settings:
 			return Verdict{}, errSettings
-		case d.Clock > at && !Planted(IgnoreClocks):
+		case d.Clock > at && !plantedbug.Is(IgnoreClocks):
 			return Verdict{}, errClock
 		}
 	}
@@ -60,7 +61,7 @@ func Compare(digests []proto.ContentDigest, at int64) (Verdict, error) {
 				others = append(others, j)
 			}
 		}
-		if 2*len(others) < len(digests) || Planted(TrustPrimary) || Planted(AcceptTie) && 2*len(others) == len(digests) {
+		if 2*len(others) < len(digests) || plantedbug.Is(TrustPrimary) || plantedbug.Is(AcceptTie) && 2*len(others) == len(digests) {
 			v.Minority = others
 			break
 		}

@@ -6,6 +6,7 @@ import (
 	"hash"
 	"slices"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -55,11 +56,11 @@ func (b *Builder) Add(r Record) {
 		}
 	}
 	switch {
-	case Planted(IgnoreValue):
+	case plantedbug.Is(IgnoreValue):
 		r.Value = nil
-	case Planted(IgnoreExpiry):
+	case plantedbug.Is(IgnoreExpiry):
 		r.Expire = 0
-	case Planted(IgnoreKey):
+	case plantedbug.Is(IgnoreKey):
 		key, keyHash = [sha256.Size]byte{}, 0
 	}
 	head := binary.LittleEndian.AppendUint32(append(b.scratch[:0], key[:]...), r.Expire)

@@ -1,6 +1,10 @@
 package integrity
 
-import "slices"
+import (
+	"slices"
+
+	"pegasus/netcore/plantedbug"
+)
 
 // Copy is the state of one member of a partition.
 type Copy struct {
@@ -48,7 +52,7 @@ func Repair(g Group) Action {
 	case damaged < 0:
 		return Action{Step: None}
 	case !slices.ContainsFunc(g.Copies, func(c Copy) bool { return !c.Damaged }):
-		if Planted(ReplaceLastCopy) {
+		if plantedbug.Is(ReplaceLastCopy) {
 			return Action{Quarantine, damaged}
 		}
 		return Action{Step: Lost}
@@ -58,7 +62,7 @@ func Repair(g Group) Action {
 		return Action{Step: Wait}
 	case members < g.Wanted && members <= g.MinWritable:
 		return Action{Step: Wait}
-	case !g.Copies[0].Verified && !Planted(TrustUnverified):
+	case !g.Copies[0].Verified && !plantedbug.Is(TrustUnverified):
 		return Action{Verify, 0}
 	}
 	return Action{Quarantine, damaged}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"pegasus/netcore/health/silence"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -231,7 +232,7 @@ func (m *Monitor) Pause(now int64) {
 func (m *Monitor) resume(now int64) {
 	gap := now - m.called
 	m.called = now
-	if gap <= int64(m.timing.Tick+SlowPeak/2) || planted(BlamePeersForPause) {
+	if gap <= int64(m.timing.Tick+SlowPeak/2) || plantedbug.Is(BlamePeersForPause) {
 		return
 	}
 	for _, l := range m.links {
@@ -249,7 +250,7 @@ func (m *Monitor) Tick(now int64, silent []proto.NodeID) []proto.NodeID {
 		if l.silence.Failures == 1 {
 			l.relapsed = l.outageEnded != 0 && now-l.waited(now)-l.outageEnded < int64(relapse)
 		}
-		if !planted(KeepSilentConnections) {
+		if !plantedbug.Is(KeepSilentConnections) {
 			silent = append(silent, l.peer)
 		}
 	}
@@ -260,7 +261,7 @@ func (m *Monitor) Tick(now int64, silent []proto.NodeID) []proto.NodeID {
 // planProbes chooses the links of this interval's probes, in turn.
 func (m *Monitor) planProbes(now int64) {
 	interval := now / m.timing.interval()
-	if interval == m.probePlan || planted(NeverProbe) {
+	if interval == m.probePlan || plantedbug.Is(NeverProbe) {
 		return
 	}
 	m.probePlan = interval

@@ -1,6 +1,9 @@
 package linkhealth
 
-import "pegasus/netcore/proto"
+import (
+	"pegasus/netcore/plantedbug"
+	"pegasus/netcore/proto"
+)
 
 // On a busy connection TCP repairs most losses within a round trip, so few beacons are late
 // although the slowest writes wait for a retransmission timeout. The kernel's counts show the loss
@@ -16,7 +19,7 @@ type loss struct {
 	incoming bool // the peer's verdict on its connection
 }
 
-func (l *loss) lossy() bool { return (l.outgoing || l.incoming) && !planted(IgnoreLoss) }
+func (l *loss) lossy() bool { return (l.outgoing || l.incoming) && !plantedbug.Is(IgnoreLoss) }
 
 // CountDue reports whether Transmitted is due for a peer, which it is once per interval.
 func (m *Monitor) CountDue(peer proto.NodeID, now int64) bool {

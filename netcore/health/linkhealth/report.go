@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -40,7 +41,7 @@ func (m *Monitor) usualDelays(interval int64) (usual delays) {
 		}
 	}
 	m.scratch = [2][]int64{steady, peak}
-	if len(steady) == 0 || planted(SlowWithoutComparison) {
+	if len(steady) == 0 || plantedbug.Is(SlowWithoutComparison) {
 		return usual
 	}
 	slices.Sort(steady)
@@ -96,7 +97,7 @@ func (m *Monitor) UsualRoundTrip(now int64) time.Duration {
 
 // judge returns the link's fault, or 0, and the duration that shows it.
 func (m *Monitor) judge(l *link, now int64, usual delays) (proto.LinkFaultKind, int64) {
-	unstable := l.unstable(now) && !planted(ForgetOutages)
+	unstable := l.unstable(now) && !plantedbug.Is(ForgetOutages)
 	switch {
 	case unstable && l.inOutage():
 		return proto.LinkUnstable, l.waited(now)
@@ -110,11 +111,11 @@ func (m *Monitor) judge(l *link, now int64, usual delays) (proto.LinkFaultKind, 
 		count = stillSlowIntervals
 	}
 	d, floor := l.delays(now/m.timing.interval(), count), int64(SlowRoundTrip)
-	if planted(SlowWithoutFloor) {
+	if plantedbug.Is(SlowWithoutFloor) {
 		floor = 1
 	}
 	l.slow = d.steady >= max(floor, slowRatio*usual.steady) ||
-		d.peak >= max(int64(SlowPeak), slowRatio*usual.peak) && !planted(IgnorePeaks)
+		d.peak >= max(int64(SlowPeak), slowRatio*usual.peak) && !plantedbug.Is(IgnorePeaks)
 	if l.slow {
 		return proto.LinkSlow, d.peak
 	}

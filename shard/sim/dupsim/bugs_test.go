@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/plantedbug"
 	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/sim"
 )
@@ -56,7 +57,7 @@ var eyes = map[duplicate.Bug]string{
 // TestPlantedBugs proves that the simulator detects faults: each bug that duplication can be built
 // with must be found by a single checker, in a run that passes without the bug.
 func TestPlantedBugs(t *testing.T) {
-	defer duplicate.Plant(duplicate.NoBug)
+	defer plantedbug.Remove()
 	for b := duplicate.NoBug + 1; b < duplicate.NumBugs; b++ {
 		if *bugFlag != "" && !slices.Contains(strings.Split(*bugFlag, ","), b.String()) {
 			continue
@@ -67,14 +68,14 @@ func TestPlantedBugs(t *testing.T) {
 				first = uint64(time.Now().UnixNano()) >> 16 << 8
 			}
 			began := processorTime()
-			duplicate.Plant(b)
+			plantedbug.Plant(b)
 			sum := campaign(first, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
 				o := provoke(b, seed)
 				o.Only = eyes[b]
 				return o
 			})
 			took := processorTime() - began
-			duplicate.Plant(duplicate.NoBug)
+			plantedbug.Remove()
 			if sum.failed == nil {
 				t.Fatalf("%q does not find it in %d seeds from %d", eyes[b], sum.runs, first)
 			}
@@ -88,8 +89,8 @@ func TestPlantedBugs(t *testing.T) {
 
 // Servers that follow their own clocks stall duplication, which the check of timestamps must find.
 func TestPlantedBugsOfTheClock(t *testing.T) {
-	defer clustertime.Plant("")
-	clustertime.Plant(clustertime.TrustLocalClock)
+	defer plantedbug.Remove()
+	plantedbug.Plant(clustertime.TrustLocalClock)
 	began := processorTime()
 	sum := campaign(1, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
 		o := Draw(seed)
@@ -98,7 +99,7 @@ func TestPlantedBugsOfTheClock(t *testing.T) {
 		o.Only = "future"
 		return o
 	})
-	clustertime.Plant("")
+	plantedbug.Remove()
 	if sum.failed == nil {
 		t.Fatalf("it is not found in %d seeds", sum.runs)
 	}

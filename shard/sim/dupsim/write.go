@@ -10,6 +10,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/duplicate"
 )
@@ -46,7 +47,7 @@ const maxAhead = 5_000_000
 func (p *partition) lead(primary bool) {
 	if primary && !p.leading {
 		p.newest = max(p.server.time().Micros+maxAhead, p.Machine().Timestamp())
-		if duplicate.Planted(duplicate.NewestOfBefore) {
+		if plantedbug.Is(duplicate.NewestOfBefore) {
 			p.newest = 0
 		}
 	}
@@ -86,7 +87,7 @@ func (p *partition) env(at int64) *rrdb.Env {
 	t := &p.server.table
 	return &rrdb.Env{
 		GPID: p.GPID(), ClusterID: uint8(t.ClusterID), DataVersion: engine.DataV1, TimestampUS: at, NowEpoch: uint32(at/1e6 - engine.EpochOffset),
-		Tombstones:       (p.receives || t.Shared || len(t.Duplications) > 0) && !duplicate.Planted(duplicate.PlainDeletes),
+		Tombstones:       (p.receives || t.Shared || len(t.Duplications) > 0) && !plantedbug.Is(duplicate.PlainDeletes),
 		PartitionVersion: -1, Limits: rrdb.DefaultLimits, NowMillis: uint16(at / 1e3 % 1e3),
 		Sends: len(t.Duplications) > 0, RedisHeads: p.server.site.run.o.Redis, Version: clusterversion.Latest,
 	}
@@ -201,24 +202,24 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 			stored = append(stored, p.timetag(r.Record().Key))
 		}
 	}
-	if duplicate.Planted(duplicate.LastComesWins) {
+	if plantedbug.Is(duplicate.LastComesWins) {
 		stored = nil
 	}
 	sv.site.run.merged++
 	at := p.timestamp()
 	var b engine.BatchBuilder
-	if keys != nil && !duplicate.Planted(duplicate.IgnoreConflicts) {
+	if keys != nil && !plantedbug.Is(duplicate.IgnoreConflicts) {
 		p.flush(keys, at, &b)
 	}
 	_, latest, err := rrdb.Merge(&b, p.env(at), args, stored)
 	if err != nil {
 		invariant.Assertf(false, "a request of another cluster: %v", err)
 	}
-	if !duplicate.Planted(duplicate.ClockStands) {
+	if !plantedbug.Is(duplicate.ClockStands) {
 		at = max(at, latest+1)
 	}
 	p.newest = max(p.newest, latest)
-	if b.Count() == 0 && duplicate.Planted(duplicate.LoserAtOnce) {
+	if b.Count() == 0 && plantedbug.Is(duplicate.LoserAtOnce) {
 		answer(proto.ErrOK)
 		return
 	}

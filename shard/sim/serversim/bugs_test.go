@@ -9,6 +9,7 @@ import (
 
 	"pegasus/consensus/txn"
 	"pegasus/engine/watch"
+	"pegasus/netcore/plantedbug"
 	"pegasus/shard/redisserver"
 )
 
@@ -19,16 +20,16 @@ var (
 
 // plantedBug is a bug with the hints that shorten the search for it.
 type plantedBug struct {
-	name         string
-	plant, clear func()
+	name string
+	bug  any
 	// seed finds it in at least every third run. If it does not, the search goes on with the next seeds.
 	seed uint64
 	// needs matches the settings of the seeds that are worth running.
 	needs string
 }
 
-func bug[B ~string](plant func(B), b B, seed uint64, needs string) plantedBug {
-	return plantedBug{string(b), func() { plant(b) }, func() { plant("") }, seed, needs}
+func bug[B ~string](b B, seed uint64, needs string) plantedBug {
+	return plantedBug{string(b), b, seed, needs}
 }
 
 const (
@@ -41,29 +42,29 @@ const (
 )
 
 var plantedBugs = []plantedBug{
-	bug(redisserver.Plant, redisserver.WaitOutFailover, 3171, failovers),
-	bug(redisserver.Plant, redisserver.DropInputAtHalfClose, 3, `limits \[\].*faults \[\]`),
-	bug(redisserver.Plant, redisserver.EmptyWithoutRead, 3026, `Queue.*operations \[deny\]`),
-	bug(redisserver.Plant, redisserver.TrustRoutes, 258, `Walker.*operations \[split\]`),
-	bug(redisserver.Plant, redisserver.KeepCursor, 905, `Walker.*faults \[\]; `+newLayouts),
-	bug(redisserver.Plant, redisserver.CrossWithoutWaiting, 249, spread+`.*operations \[(deny|throttle)\]`),
-	bug(redisserver.Plant, redisserver.SignalWithoutWaiting, 4, spread),
-	bug(redisserver.Plant, redisserver.OvertakeCrossing, 4, spread),
-	bug(redisserver.Plant, redisserver.SpreadAllAtOnce, 482, newLayouts),
-	bug(redisserver.Plant, redisserver.ResendToSelectedTable, 5, `logins true.*`+spread),
-	bug(redisserver.Plant, redisserver.SkipEndOfSplitCall, 1005, `faults \[\]; `+newLayouts),
-	bug(watch.Plant, watch.CompareContents, 5, ``),
-	bug(txn.Plant, txn.IgnoreBrokenWatch, 5, spread),
-	bug(txn.Plant, txn.KeepPausedEvaluation, 1601, `MaxMemory.*`+spread),
-	bug(txn.Plant, txn.ReadsIgnoreIntents, 4, spread),
-	bug(txn.Plant, txn.WritesIgnoreLocks, 4, spread),
-	bug(txn.Plant, txn.PublishNeedsIdle, 14, contention),
-	bug(txn.Plant, txn.ReaperNeedsIdle, 14, contention),
-	bug(txn.Plant, txn.OutliveClient, 56538, failovers),
-	bug(txn.Plant, txn.KeepResults, 4, spread),
-	bug(txn.Plant, txn.CommitAfterExpiry, 41, spread+`.*Lease`),
-	bug(txn.Plant, txn.ReadsIgnoreRenewals, 8, `Lease`),
-	bug(txn.Plant, txn.IntentsNeedMembers, 263, `3 servers.*layouts \[spread.*Bank.*faults \[loseTwo\]; operations \[\]`),
+	bug(redisserver.WaitOutFailover, 3171, failovers),
+	bug(redisserver.DropInputAtHalfClose, 3, `limits \[\].*faults \[\]`),
+	bug(redisserver.EmptyWithoutRead, 3026, `Queue.*operations \[deny\]`),
+	bug(redisserver.TrustRoutes, 258, `Walker.*operations \[split\]`),
+	bug(redisserver.KeepCursor, 905, `Walker.*faults \[\]; `+newLayouts),
+	bug(redisserver.CrossWithoutWaiting, 249, spread+`.*operations \[(deny|throttle)\]`),
+	bug(redisserver.SignalWithoutWaiting, 4, spread),
+	bug(redisserver.OvertakeCrossing, 4, spread),
+	bug(redisserver.SpreadAllAtOnce, 482, newLayouts),
+	bug(redisserver.ResendToSelectedTable, 5, `logins true.*`+spread),
+	bug(redisserver.SkipEndOfSplitCall, 1005, `faults \[\]; `+newLayouts),
+	bug(watch.CompareContents, 5, ``),
+	bug(txn.IgnoreBrokenWatch, 5, spread),
+	bug(txn.KeepPausedEvaluation, 1601, `MaxMemory.*`+spread),
+	bug(txn.ReadsIgnoreIntents, 4, spread),
+	bug(txn.WritesIgnoreLocks, 4, spread),
+	bug(txn.PublishNeedsIdle, 14, contention),
+	bug(txn.ReaperNeedsIdle, 14, contention),
+	bug(txn.OutliveClient, 56538, failovers),
+	bug(txn.KeepResults, 4, spread),
+	bug(txn.CommitAfterExpiry, 41, spread+`.*Lease`),
+	bug(txn.ReadsIgnoreRenewals, 8, `Lease`),
+	bug(txn.IntentsNeedMembers, 263, `3 servers.*layouts \[spread.*Bank.*faults \[loseTwo\]; operations \[\]`),
 }
 
 // TestPlantedBugs demands for each bug a seed that fails with it. A seed that is not recorded must
@@ -90,8 +91,8 @@ func TestPlantedBugs(t *testing.T) {
 }
 
 func (b *plantedBug) replay(t *testing.T) (found bool) {
-	b.plant()
-	defer b.clear()
+	plantedbug.Plant(b.bug)
+	defer plantedbug.Remove()
 	for runs := 1; runs <= maxRepeats; runs++ {
 		if f := run(t, b.seed, false).Failure; f != nil {
 			t.Logf("run %d of the recorded seed: %.100v", runs, f)
@@ -102,8 +103,8 @@ func (b *plantedBug) replay(t *testing.T) (found bool) {
 }
 
 func (b *plantedBug) search(t *testing.T) uint64 {
-	b.plant()
-	defer b.clear()
+	plantedbug.Plant(b.bug)
+	defer plantedbug.Remove()
 	seed, needs := b.seed, regexp.MustCompile("(?s)"+b.needs)
 	if *freshFlag {
 		seed = freshSeed()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"pegasus/consensus/txn"
+	"pegasus/netcore/plantedbug"
 )
 
 var (
@@ -72,14 +73,14 @@ func TestPlantedBugs(t *testing.T) {
 			if *freshFlag {
 				first = freshSeed()
 			}
-			txn.Plant(b)
-			defer txn.Plant("")
+			plantedbug.Plant(b)
+			defer plantedbug.Remove()
 			for seed := first; processorTime()-began < searchLimit; seed++ {
 				o := Draw(seed)
 				o.Only = known[b].checker
 				if v := Run(o).Failure; v != nil && v.Checker == o.Only {
 					t.Logf("found by seed %d after %d others: %v", seed, seed-first, v)
-					txn.Plant("")
+					plantedbug.Remove()
 					pass(t, seed)
 					return
 				}

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -169,7 +170,7 @@ func (n *node) receive(e *envelope) {
 	case e.m.Type == proto.ReplLearnInvite && (n.fate == nil || !n.fate.Open()):
 		n.makeRoom(e)
 	case n.fate == nil || n.failed():
-		if answer, ok := consensus.Absent(&e.m); ok && !consensus.Planted(consensus.NeverAbsent) {
+		if answer, ok := consensus.Absent(&e.m); ok && !plantedbug.Is(consensus.NeverAbsent) {
 			n.send(&consensus.Send{To: nodeID(e.from), Message: answer})
 		}
 	case !n.fate.Open(): // the sender repeats it

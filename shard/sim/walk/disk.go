@@ -5,6 +5,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -45,7 +46,7 @@ func (n *node) write(records int) (last consensus.Mutation) {
 			if n.log[i].Ballot >= m.Ballot {
 				n.c.fail("log", "%s: record %d@%d replaces ballot %d", n.name(), m.Decree, m.Ballot, n.log[i].Ballot)
 			}
-			if consensus.Planted(consensus.KeepReplaced) {
+			if plantedbug.Is(consensus.KeepReplaced) {
 				n.log[i] = m
 				continue
 			}

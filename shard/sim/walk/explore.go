@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"pegasus/consensus"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -42,7 +43,7 @@ func (p *Plan) begin(old *Cluster) *Cluster {
 	}
 	for i := range p.Nodes {
 		n := old.nodes[i]
-		if n == nil || consensus.Planted(consensus.EncodeLate) { // that bug shows how memory is used
+		if n == nil || plantedbug.Is(consensus.EncodeLate) { // that bug shows how memory is used
 			n = new(node)
 		}
 		n.effects.Reset()

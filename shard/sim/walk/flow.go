@@ -6,6 +6,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -216,7 +217,7 @@ func (n *node) install(failed bool) {
 
 // judge is meta's register: compare-and-swap on the ballot, with the register as the answer.
 func (c *Cluster) judge(e *envelope) {
-	if e.ask.Config.Ballot != c.reg.Ballot+1 && !consensus.Planted(consensus.BlindRegister) {
+	if e.ask.Config.Ballot != c.reg.Ballot+1 && !plantedbug.Is(consensus.BlindRegister) {
 		c.tell(e.from)
 		return
 	}

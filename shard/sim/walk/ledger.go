@@ -8,6 +8,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -98,7 +99,7 @@ func (c *Cluster) rejected(r *consensus.Reject) {
 		if c.tokens[t] == nil {
 			c.fail("token", "token %d is refused that waits for nothing", t)
 		}
-		if r.Err != proto.ErrTimeout || consensus.Planted(consensus.FinalTimeout) {
+		if r.Err != proto.ErrTimeout || plantedbug.Is(consensus.FinalTimeout) {
 			c.void[string(c.tokens[t])] = true
 			if slices.ContainsFunc(c.history, func(b []byte) bool { return bytes.Equal(b, c.tokens[t]) }) {
 				c.fail("token", "%q is refused with %v and is committed", c.tokens[t], r.Err)
@@ -268,7 +269,7 @@ func (c *Cluster) reads() {
 			continue
 		}
 		shows := len(n.applied)
-		if consensus.Planted(consensus.ReadUnsettled) {
+		if plantedbug.Is(consensus.ReadUnsettled) {
 			shows = n.shown
 		}
 		if shows < c.floor {
@@ -304,9 +305,9 @@ func (n *node) answers() bool {
 	before := n.mayRead
 	n.mayRead = n.replica.MayRead(n.clock())
 	switch {
-	case consensus.Planted(consensus.JudgeReadFirst):
+	case plantedbug.Is(consensus.JudgeReadFirst):
 		return before
-	case consensus.Planted(consensus.OldClock):
+	case plantedbug.Is(consensus.OldClock):
 		return n.replica.MayRead(n.last)
 	}
 	return n.mayRead

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -183,7 +184,7 @@ func (n *node) carryOut(e *consensus.Effects) {
 		m.Tokens = nil
 		c.noteAppend(n, &m)
 		n.append(&m)
-		if consensus.Planted(consensus.SyncSavedEarly) {
+		if plantedbug.Is(consensus.SyncSavedEarly) {
 			c.mail = append(c.mail, envelope{from: n.id, to: n.id, kind: Saved, life: n.life, m: proto.ReplMessage{Ballot: m.Ballot, Decree: m.Decree}})
 		}
 	}
@@ -260,7 +261,7 @@ func (n *node) send(s *consensus.Send) {
 	if !c.quiet {
 		c.printf("%s\n", m.String())
 	}
-	if consensus.Planted(consensus.EncodeLate) {
+	if plantedbug.Is(consensus.EncodeLate) {
 		m.raw = &s.Message
 	}
 	c.post(&m)
@@ -324,7 +325,7 @@ func (n *node) tick() {
 		return
 	}
 	standing := n.leases.Standing(n.clock())
-	spare := consensus.Planted(consensus.SpareTicks)
+	spare := plantedbug.Is(consensus.SpareTicks)
 	calm := (standing == n.standing || spare) && n.replica.Calm()
 	n.standing = standing
 	if calm && (n.c.beats%4 != 0 || spare) {

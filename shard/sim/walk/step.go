@@ -8,6 +8,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -289,7 +290,7 @@ func (n *node) resume() {
 	if n.paused {
 		n.paused = false
 		n.unbuffer()
-		if consensus.Planted(consensus.ClockSleeps) {
+		if plantedbug.Is(consensus.ClockSleeps) {
 			n.base -= n.c.now - n.since
 		}
 		n.beacon()

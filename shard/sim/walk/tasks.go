@@ -7,6 +7,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -210,11 +211,11 @@ func (n *node) open(log []consensus.Mutation, recovered bool) {
 	n.keepBallot() // its record knows that now, whatever becomes of the log
 	n.claims.Restore(n.ballot)
 	r := consensus.Restored{Promises: n.former, Ballot: n.ballot, Lineage: n.lineage, Durable: proto.Decree(n.flushed)}
-	if consensus.Planted(consensus.ForgetBallot) {
+	if plantedbug.Is(consensus.ForgetBallot) {
 		n.ballot, r.Ballot = 0, 0
 	}
 	known := driver.Decided(tail)
-	if consensus.Planted(consensus.ApplyTail) {
+	if plantedbug.Is(consensus.ApplyTail) {
 		known = len(tail)
 	}
 	n.applied = n.applied[:n.flushed]
@@ -235,7 +236,7 @@ func (n *node) open(log []consensus.Mutation, recovered bool) {
 		n.replica.EnableChecksums()
 	}
 	n.replica.Attach(n.leases, timing)
-	if !consensus.Planted(consensus.MembersUnsaid) {
+	if !plantedbug.Is(consensus.MembersUnsaid) {
 		n.replica.SetMembers(n.c.want, n.c.min)
 	}
 	if n.kept == nil {
@@ -305,7 +306,7 @@ func (n *node) shut() {
 		n.c.fail("task", "%s reads its undecided records from the log before they are written", n.name())
 	}
 	n.flushed = len(n.applied)
-	if tail := n.held(); len(tail) > 0 && !consensus.Planted(consensus.KeepNoTail) {
+	if tail := n.held(); len(tail) > 0 && !plantedbug.Is(consensus.KeepNoTail) {
 		n.kept = tail
 	}
 }

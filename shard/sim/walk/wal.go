@@ -10,6 +10,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/disk"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -43,7 +44,7 @@ var walOptions = mutlog.Options{
 
 // modelOnly reports whether the planted bug is one of the model's log.
 func modelOnly() bool {
-	return consensus.Planted(consensus.KeepReplaced)
+	return plantedbug.Is(consensus.KeepReplaced)
 }
 
 // format gives the node an empty log.

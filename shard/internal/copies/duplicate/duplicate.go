@@ -22,6 +22,7 @@ import (
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -101,7 +102,7 @@ func (p *Position) Hold(log Log, g proto.GPID, committed proto.Decree, maxBytes 
 // lowest is the decree that every other cluster and every reader has. It is valid on the primary
 // only. ok is false if there are no consumers, a duplication has not started, or one is copying.
 func (p *Position) lowest() (d proto.Decree, ok bool) {
-	if len(p.streams) < p.wanted && !Planted(ForgetWaiting) {
+	if len(p.streams) < p.wanted && !plantedbug.Is(ForgetWaiting) {
 		return 0, false
 	}
 	for _, c := range p.streams {
@@ -166,13 +167,13 @@ func (p *Part) stream(d *proto.TableDuplication, log Log, now int64) *partitionS
 	}
 	stored, _ := d.Of(p.GPID.Part)
 	c = &partitionStream{confirmed: stored.Confirmed, until: now, stored: stored.Newest, remoteTableID: stored.There, asked: now - pollInterval, probeAt: now}
-	if !Planted(ForgetReceipt) {
+	if !plantedbug.Is(ForgetReceipt) {
 		c.guard.receipt = p.receiptOf(d, p.GPID.Part)
 	}
 	c.guard.legacy = d.HoldBack > 0 && c.guard.receipt.Mark == 0 // presumably Apache Pegasus
 	if c.confirmed >= 0 {
 		c.confirmed = max(c.confirmed, min(p.told, p.Committed))
-		if Planted(GoOnFromCommitted) {
+		if plantedbug.Is(GoOnFromCommitted) {
 			c.confirmed = p.Committed
 		}
 	}
@@ -195,7 +196,7 @@ func (p *Part) copy(c *partitionStream) {
 	p.narrowScope(c)
 	c.copying, c.cursor, c.copied, c.confirmed = true, nil, 0, p.Committed
 	c.since, c.upTo = c.whole, p.Until
-	if Planted(CopyFromNow) {
+	if plantedbug.Is(CopyFromNow) {
 		c.since = p.Until
 	}
 	c.trouble, c.why = "", ""

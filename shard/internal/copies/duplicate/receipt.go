@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -53,7 +54,7 @@ func (c *partitionStream) probeDue(d *proto.TableDuplication, now int64) bool {
 func (c *partitionStream) restartStream() {
 	r := &c.guard.receipt
 	next := proto.DuplicationReceipt{Cluster: r.Cluster}
-	if Planted(KeepStream) {
+	if plantedbug.Is(KeepStream) {
 		next.Stream = r.Stream
 	}
 	*r = next

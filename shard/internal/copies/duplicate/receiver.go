@@ -2,6 +2,7 @@ package duplicate
 
 import (
 	"pegasus/engine"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -35,7 +36,7 @@ func (p *Position) Admit(g *proto.DuplicateGuard, self Identity, own []proto.Tab
 			return proto.GuardOtherSender
 		}
 	}
-	if g.Expect > p.watermarks[g.Key] && !Planted(IgnoreWatermark) {
+	if g.Expect > p.watermarks[g.Key] && !plantedbug.Is(IgnoreWatermark) {
 		return proto.GuardRetry
 	}
 	if g.Mark != 0 {

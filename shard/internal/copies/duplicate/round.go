@@ -12,6 +12,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -84,10 +85,10 @@ func Begin(log Log, d *proto.TableDuplication, table *proto.AppInfo, own uint8, 
 		c := p.stream(d, log, now)
 		idle, probe := false, c.probeDue(d, now)
 		switch first := log.First(p.GPID); {
-		case d.Paused || now < c.restUntil || c.restUntil > 0 && Planted(GiveUp):
+		case d.Paused || now < c.restUntil || c.restUntil > 0 && plantedbug.Is(GiveUp):
 			continue
 		case c.copying:
-			if Planted(LogFromCopyEnd) {
+			if plantedbug.Is(LogFromCopyEnd) {
 				c.confirmed = p.Committed
 			}
 		case c.confirmed >= p.Committed:
@@ -97,7 +98,7 @@ func Begin(log Log, d *proto.TableDuplication, table *proto.AppInfo, own uint8, 
 			if !probe {
 				continue
 			}
-		case first > c.confirmed+1 && Planted(SkipGap):
+		case first > c.confirmed+1 && plantedbug.Is(SkipGap):
 			c.confirmed = first - 1
 			continue
 		case first == 0 || first > c.confirmed+1:
@@ -258,7 +259,7 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 		if IsWatermark(key) || engine.IsTransactionKey(key) || r.skipsInCopy(w, key) {
 			return true
 		}
-		if Planted(CopyWithoutDeletions) && engine.TimetagDeleted(v.Timetag) {
+		if plantedbug.Is(CopyWithoutDeletions) && engine.TimetagDeleted(v.Timetag) {
 			return true
 		}
 		at, origin := engine.TimetagTimestamp(v.Timetag), engine.TimetagCluster(v.Timetag)
@@ -324,7 +325,7 @@ func (r *Round) End(now int64) (more bool) {
 			}
 			w.part.fillGap(c, errGap)
 			more = true
-		case w.err != nil && !Planted(ConfirmUnanswered):
+		case w.err != nil && !plantedbug.Is(ConfirmUnanswered):
 			c.trouble, c.restUntil = w.err.Error(), now+int64(retryBackoff)
 			if r := (refusal{}); errors.As(w.err, &r) {
 				c.refusal = c.trouble

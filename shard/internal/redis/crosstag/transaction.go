@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
@@ -112,7 +113,7 @@ func (t *Transaction) abandon(a *attempt) {
 		return
 	}
 	t.releaseWorker(a)
-	if a.stop != nil && !txn.Planted(txn.KeepPausedEvaluation) {
+	if a.stop != nil && !plantedbug.Is(txn.KeepPausedEvaluation) {
 		stop := a.stop
 		a.stop = nil
 		t.Host.Run(true, stop, func() {})
@@ -247,7 +248,7 @@ func (t *Transaction) earlyReply(a *attempt) []byte {
 	switch {
 	case a.refusal != "":
 		w.Error(a.refusal)
-	case a.modified && t.Request.Together && !txn.Planted(txn.IgnoreBrokenWatch):
+	case a.modified && t.Request.Together && !plantedbug.Is(txn.IgnoreBrokenWatch):
 		w.NullArray()
 	case a.fetched > MaxReadBytes:
 		w.Error(tooLarge)

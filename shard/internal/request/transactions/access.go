@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/session"
 )
@@ -112,7 +113,7 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		}
 		switch scope := redis.ScopeOf(&m); {
 		case scope == redis.NoRecords:
-			a.NoKeys = !txn.Planted(txn.PublishNeedsIdle)
+			a.NoKeys = !plantedbug.Is(txn.PublishNeedsIdle)
 		case scope == redis.WholePartition, t.replica.FreshEnv().RedisSingle: // its scripts may use any key
 			w = redis.Lists(&m)
 		default:

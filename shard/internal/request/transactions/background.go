@@ -5,6 +5,7 @@ import (
 
 	"pegasus/consensus/txn"
 	"pegasus/engine/redis"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 )
 
@@ -54,7 +55,7 @@ func (t *Primary) WriteInBackground(args []byte, keys [][]byte) {
 
 // Reap starts a step of the reaper at a time of the due index.
 func (t *Primary) Reap(from int64) {
-	if txn.Planted(txn.ReaperNeedsIdle) {
+	if plantedbug.Is(txn.ReaperNeedsIdle) {
 		t.shard.Loop.After(reapRest, func() { t.replica.Due(from) })
 	} else if t.Refresh() {
 		t.reap(from, nil)

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/transaction"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/redis/crosstag"
@@ -65,7 +66,7 @@ func (s *step) submit() {
 		code = h.replica.WriteRefusal()
 		s.Err = code
 	}
-	s.after, s.Degraded = h.observed, s.Unblocks && h.replica.LacksMembers() && !txn.Planted(txn.IntentsNeedMembers)
+	s.after, s.Degraded = h.observed, s.Unblocks && h.replica.LacksMembers() && !plantedbug.Is(txn.IntentsNeedMembers)
 	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
 	var id proto.WriteID
 	if x := s.request; x != nil {

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/health/integrity"
+	"pegasus/netcore/plantedbug"
 )
 
 // ProgressFile is the name of the file, in a replica's directory, that holds its Progress.
@@ -69,9 +70,9 @@ func (p *Progress) Remaining(files []engine.TableFile) []engine.TableFile {
 	}
 	switch {
 	case len(files) == 0:
-	case integrity.Planted(integrity.SkipLastFile):
+	case plantedbug.Is(integrity.SkipLastFile):
 		return files[:len(files)-1]
-	case integrity.Planted(integrity.ResumeTooFar) && p.Next > 0:
+	case plantedbug.Is(integrity.ResumeTooFar) && p.Next > 0:
 		return files[1:]
 	}
 	return files
@@ -87,10 +88,10 @@ func loadProgress(dir string, now time.Time) (p Progress, found bool) {
 	if err != nil || json.Unmarshal(text, &p) != nil {
 		return Progress{Verified: now, Started: now}, false
 	}
-	if integrity.Planted(integrity.ForgetProgress) {
+	if plantedbug.Is(integrity.ForgetProgress) {
 		p.Next = 0
 	}
-	p.Damaged = p.Damaged && !integrity.Planted(integrity.ForgetDamage)
+	p.Damaged = p.Damaged && !plantedbug.Is(integrity.ForgetDamage)
 	return p, true
 }
 

@@ -1,5 +1,0 @@
-//go:build !pacbugs
-
-package route
-
-func planted(Bug) bool { return false }

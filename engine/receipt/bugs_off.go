@@ -1,6 +1,0 @@
-//go:build !pacbugs
-
-package receipt
-
-// Planted reports whether a bug is planted, which needs the build tag pacbugs.
-func Planted(Bug) bool { return false }

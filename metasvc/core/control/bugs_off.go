@@ -1,6 +1,0 @@
-//go:build !pacbugs
-
-package control
-
-// Planted reports whether a bug is planted.
-func Planted(Bug) bool { return false }

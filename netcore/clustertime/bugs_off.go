@@ -1,5 +1,0 @@
-//go:build !pacbugs
-
-package clustertime
-
-func planted(Bug) bool { return false }

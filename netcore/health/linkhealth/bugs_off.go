@@ -1,5 +1,0 @@
-//go:build !pacbugs
-
-package linkhealth
-
-func planted(Bug) bool { return false }

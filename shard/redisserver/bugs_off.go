@@ -1,5 +1,0 @@
-//go:build !pacbugs
-
-package redisserver
-
-func planted(Bug) bool { return false }
