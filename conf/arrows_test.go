@@ -24,6 +24,7 @@ var arrows = map[string][]string{
 	"netcore/holdpoint":  {},
 	"netcore/ring":       {},
 	"netcore/plantedbug": {},
+	"netcore/varint":     {},
 	"netcore/largebuf":   {},
 
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
@@ -282,12 +283,15 @@ var arrows = map[string][]string{
 	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 }
 
+// forAll are small, pure packages without imports from this module, which every package may use.
+var forAll = []string{"netcore/plantedbug", "netcore/varint"}
+
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
 var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim", "clientlib/shelltest"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/txn", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/plantedbug", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/txn", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/plantedbug", "netcore/varint", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 
@@ -354,7 +358,7 @@ func isForTests(folder string) bool {
 }
 
 func permitted(rule []string, target string) bool {
-	if target == "netcore/plantedbug" { // any package may have planted bugs
+	if slices.Contains(forAll, target) {
 		return true
 	}
 	for _, r := range rule {

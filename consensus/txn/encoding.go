@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+
+	"pegasus/netcore/varint"
 )
 
 // ErrMalformed means that a message or a record does not decode.
@@ -15,15 +17,8 @@ func appendID(dst []byte, id ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Term), id.Serial)
 }
 
-func appendNumbers(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
-}
-
 func appendLocks(dst []byte, locks []Lock) []byte {
-	dst = appendNumbers(dst, uint64(len(locks)))
+	dst = varint.Append(dst, uint64(len(locks)))
 	for _, l := range locks {
 		dst = append(binary.BigEndian.AppendUint64(dst, l.Hash), 0)
 		if l.Write {
@@ -33,66 +28,37 @@ func appendLocks(dst []byte, locks []Lock) []byte {
 	return dst
 }
 
-// decoder returns zero values after its first error.
-type decoder struct {
-	rest []byte
-	err  error
-}
+// decoder adds the fields of transactions to a varint.Decoder.
+type decoder struct{ varint.Decoder }
 
-func (d *decoder) fail() { d.rest, d.err = nil, ErrMalformed }
+func newDecoder(b []byte) decoder { return decoder{varint.Decoder{Rest: b}} }
 
-func (d *decoder) byte() byte {
-	if len(d.rest) == 0 {
-		d.fail()
-		return 0
+func (d *decoder) err() error {
+	if d.Failed {
+		return ErrMalformed
 	}
-	b := d.rest[0]
-	d.rest = d.rest[1:]
-	return b
+	return nil
 }
 
 func (d *decoder) fixed() uint64 {
-	if len(d.rest) < 8 {
-		d.fail()
-		return 0
+	if b := d.Take(8); b != nil {
+		return binary.BigEndian.Uint64(b)
 	}
-	n := binary.BigEndian.Uint64(d.rest)
-	d.rest = d.rest[8:]
-	return n
+	return 0
 }
 
-func (d *decoder) number() uint64 {
-	n, size := binary.Uvarint(d.rest)
-	if size <= 0 {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return n
-}
-
-// upTo reads a number with an upper bound.
-func (d *decoder) upTo(most int) int {
-	n := d.number()
-	if n > uint64(most) {
-		d.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (d *decoder) index() int32 { return int32(d.upTo(math.MaxInt32)) }
+func (d *decoder) index() int32 { return int32(d.UpTo(math.MaxInt32)) }
 
 func (d *decoder) id() ID { return ID{d.fixed(), d.fixed()} }
 
 func (d *decoder) locks() []Lock {
-	n := d.upTo(len(d.rest) / lockLen)
+	n := d.UpTo(len(d.Rest) / lockLen)
 	if n == 0 {
 		return nil
 	}
 	locks := make([]Lock, n)
 	for i := range locks {
-		locks[i] = Lock{Hash: d.fixed(), Write: d.byte() != 0}
+		locks[i] = Lock{Hash: d.fixed(), Write: d.Byte() != 0}
 	}
 	return locks
 }

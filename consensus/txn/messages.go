@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/netcore/varint"
 )
 
 // ID identifies one attempt at a transaction. Term is random for each Partition.
@@ -131,46 +132,46 @@ func (r *Request) Append(dst []byte) []byte {
 		}
 	}
 	dst = appendID(append(dst, byte(r.Kind)), r.ID)
-	dst = appendNumbers(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), uint64(r.Age), r.Token, flags)
+	dst = varint.Append(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), uint64(r.Age), r.Token, flags)
 	if flags&flagReservation != 0 {
-		dst = appendNumbers(dst, r.Reservation.ID, uint64(r.Reservation.Hold))
+		dst = varint.Append(dst, r.Reservation.ID, uint64(r.Reservation.Hold))
 	}
 	if flags&flagLifetime != 0 {
-		dst = appendNumbers(dst, uint64(r.Lifetime))
+		dst = varint.Append(dst, uint64(r.Lifetime))
 	}
 	return append(appendLocks(dst, r.Locks), r.Payload...)
 }
 
 // Decode decodes a request. Its Payload is a view into b.
 func (r *Request) Decode(b []byte) error {
-	d := decoder{rest: b}
+	d := newDecoder(b)
 	*r = Request{
-		Kind: Kind(d.byte()), ID: d.id(), Hash: d.number(), Timestamp: int64(d.number()), Count: d.index(), Home: d.index(),
-		Wait: time.Duration(d.number()), Age: time.Duration(d.number()), Token: d.number(),
+		Kind: Kind(d.Byte()), ID: d.id(), Hash: d.Uint(), Timestamp: int64(d.Uint()), Count: d.index(), Home: d.index(),
+		Wait: time.Duration(d.Uint()), Age: time.Duration(d.Uint()), Token: d.Uint(),
 	}
-	flags := d.number()
+	flags := d.Uint()
 	r.Prepared, r.Guard = flags&flagPrepared != 0, flags&flagGuard != 0
 	if flags&flagReservation != 0 {
-		r.Reservation = Reservation{ID: d.number(), Hold: time.Duration(d.number())}
+		r.Reservation = Reservation{ID: d.Uint(), Hold: time.Duration(d.Uint())}
 	}
 	if flags&flagLifetime != 0 {
-		r.Lifetime = time.Duration(d.number())
+		r.Lifetime = time.Duration(d.Uint())
 	}
 	r.Locks = d.locks()
-	r.Payload = d.rest
-	return d.err
+	r.Payload = d.Rest
+	return d.err()
 }
 
 // Append appends the encoded response.
 func (r *Response) Append(dst []byte) []byte {
-	dst = appendNumbers(append(dst, byte(r.Status)), uint64(r.Err), uint64(r.Count), uint64(r.Timestamp), r.Token)
+	dst = varint.Append(append(dst, byte(r.Status)), uint64(r.Err), uint64(r.Count), uint64(r.Timestamp), r.Token)
 	return append(dst, r.Result...)
 }
 
 // Decode decodes a response. Its Result is a view into b.
 func (r *Response) Decode(b []byte) error {
-	d := decoder{rest: b}
-	*r = Response{Status: Status(d.byte()), Err: proto.ErrCode(d.number()), Count: d.index(), Timestamp: int64(d.number()), Token: d.number()}
-	r.Result = d.rest
-	return d.err
+	d := newDecoder(b)
+	*r = Response{Status: Status(d.Byte()), Err: proto.ErrCode(d.Uint()), Count: d.index(), Timestamp: int64(d.Uint()), Token: d.Uint()}
+	r.Result = d.Rest
+	return d.err()
 }

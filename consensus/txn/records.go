@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"pegasus/netcore/plantedbug"
+	"pegasus/netcore/varint"
 )
 
 // Intents and decisions are stored in numbered slots, which are reused. Slot 0, the directory, has
@@ -73,14 +74,14 @@ func Narrow(content []byte, keep func(hash uint64) bool, filter func(effects []b
 
 func intentHead(id ID, home int32, locks []Lock) []byte {
 	head := append(make([]byte, 0, 32+lockLen*len(locks)), markIntent)
-	return appendLocks(appendNumbers(appendID(head, id), uint64(home)), locks)
+	return appendLocks(varint.Append(appendID(head, id), uint64(home)), locks)
 }
 
 func decisionContent(id ID, participants []Range) []byte {
 	content := append(make([]byte, 0, 24+4*len(participants)), markDecision)
-	content = appendNumbers(appendID(content, id), uint64(len(participants)))
+	content = varint.Append(appendID(content, id), uint64(len(participants)))
 	for _, r := range participants {
-		content = appendNumbers(content, uint64(r.Index), uint64(r.Count))
+		content = varint.Append(content, uint64(r.Index), uint64(r.Count))
 	}
 	return content
 }
@@ -96,24 +97,24 @@ type storedRecord struct {
 }
 
 func decodeRecord(content []byte) (storedRecord, error) {
-	d := decoder{rest: content}
-	r := storedRecord{mark: d.byte(), id: d.id()}
+	d := newDecoder(content)
+	r := storedRecord{mark: d.Byte(), id: d.id()}
 	switch r.mark {
 	case markIntent:
 		r.home, r.locks = d.index(), d.locks()
-		r.effects = d.rest
+		r.effects = d.Rest
 	case markDecision:
-		for range d.upTo(len(d.rest)) {
+		for range d.UpTo(len(d.Rest)) {
 			part := Range{d.index(), d.index()}
 			r.participants = append(r.participants, part)
 			if part.Index >= part.Count {
-				d.fail()
+				d.Fail()
 			}
 		}
 	default:
-		d.fail()
+		d.Fail()
 	}
-	return r, d.err
+	return r, d.err()
 }
 
 // slots allocates the slots of a partition. A slot is freed when its deletion is committed.

@@ -2,9 +2,9 @@ package receipt
 
 import (
 	"encoding/binary"
-	"math/bits"
 
 	"pegasus/netcore/proto"
+	"pegasus/netcore/varint"
 )
 
 // A receipt is encoded as the client ID (u64, little-endian), then unsigned varints: the length of
@@ -57,74 +57,43 @@ func (e *entry) appendResult(dst []byte) []byte {
 
 // decoder reads receipts as views.
 type decoder struct {
-	rest   []byte
-	failed bool
+	varint.Decoder
 
 	client, acked uint64
 	user          []byte
 	entry
 }
 
+func newDecoder(b []byte) decoder { return decoder{Decoder: varint.Decoder{Rest: b}} }
+
 func (d *decoder) next() bool {
-	if len(d.rest) == 0 {
+	if len(d.Rest) == 0 {
 		return false
 	}
 	d.readKey()
-	d.seq = d.number()
-	d.acked = d.seq - d.number()
+	d.seq = d.Uint()
+	d.acked = d.seq - d.Uint()
 	d.readResult()
-	return !d.failed
+	return !d.Failed
 }
 
 func (d *decoder) readKey() {
-	b := d.take(8)
-	if !d.failed {
+	b := d.Take(8)
+	if !d.Failed {
 		d.client = binary.LittleEndian.Uint64(b)
 	}
-	d.user = d.take(d.number())
+	d.user = d.Bytes()
 }
 
 func (d *decoder) readResult() {
-	d.issued = int64(d.number())
-	n := d.number()
-	d.omitted, d.reply = n == 0, d.take(max(n, 1)-1)
-}
-
-// number reads a varint. Every replica decodes five for each write, so those of up to 8 bytes are
-// read without a loop.
-func (d *decoder) number() uint64 {
-	if len(d.rest) >= 8 {
-		word := binary.LittleEndian.Uint64(d.rest)
-		if ends := ^word & 0x8080808080808080; ends != 0 {
-			d.rest = d.rest[bits.TrailingZeros64(ends)/8+1:]
-			word &= (ends ^ (ends - 1)) & 0x7f7f7f7f7f7f7f7f
-			word = word&0x007f007f007f007f | word&0x7f007f007f007f00>>1
-			word = word&0x00003fff00003fff | word&0x3fff00003fff0000>>2
-			return word&0x0fffffff | word>>32<<28
-		}
-	}
-	n, size := binary.Uvarint(d.rest)
-	if size <= 0 {
-		d.rest, d.failed = nil, true
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return n
-}
-
-func (d *decoder) take(n uint64) []byte {
-	if n > uint64(len(d.rest)) {
-		d.rest, d.failed = nil, true
-		return nil
-	}
-	b := d.rest[:n]
-	d.rest = d.rest[n:]
-	return b
+	d.issued = int64(d.Uint())
+	n := d.Uint()
+	d.omitted, d.reply = n == 0, d.Take(max(n, 1)-1)
 }
 
 // Each visits encoded receipts, for tools and checkers. The IDs have no attempt fields but Acked.
 func Each(receipts []byte, visit func(user string, id proto.WriteID, reply []byte)) {
-	for d := (decoder{rest: receipts}); d.next(); {
+	for d := newDecoder(receipts); d.next(); {
 		visit(string(d.user), proto.WriteID{Client: d.client, Seq: d.seq, Issued: d.issued, Acked: d.acked}, d.reply)
 	}
 }

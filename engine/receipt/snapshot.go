@@ -140,12 +140,12 @@ type Loader struct {
 
 // Load starts to load a snapshot.
 func (t *Table) Load(snapshot []byte) *Loader {
-	l := &Loader{table: t, resets: t.purges.reset, d: decoder{rest: snapshot}}
-	horizon := int64(l.d.number())
+	l := &Loader{table: t, resets: t.purges.reset, d: newDecoder(snapshot)}
+	horizon := int64(l.d.Uint())
 	if !plantedbug.Is(RestoreWithoutHorizon) {
 		t.Forget(horizon)
 	}
-	l.left = l.d.number()
+	l.left = l.d.Uint()
 	return l
 }
 
@@ -153,22 +153,22 @@ func (t *Table) Load(snapshot []byte) *Loader {
 // needs Forget.
 func (l *Loader) Step() (done bool, err error) {
 	t, d := l.table, &l.d
-	for left := stepCost; (l.begun || l.left > 0) && !d.failed; left -= clientCost {
+	for left := stepCost; (l.begun || l.left > 0) && !d.Failed; left -= clientCost {
 		if left <= 0 {
 			return false, nil
 		}
 		if !l.begun {
 			d.readKey()
-			l.acked, l.newest, l.horizon = d.number(), int64(d.number()), int64(d.number())
+			l.acked, l.newest, l.horizon = d.Uint(), int64(d.Uint()), int64(d.Uint())
 			l.begun, l.left = true, l.left-1
 		}
 		c := t.useDecoded(d.client, d.user)
 		c.acknowledge(l.acked)
 		c.newest, c.horizon = max(c.newest, l.newest), max(c.horizon, l.horizon)
 		for l.begun && left > 0 {
-			d.seq = d.number()
+			d.seq = d.Uint()
 			if l.begun = d.seq != 0; l.begun {
-				d.decree = proto.Decree(d.number())
+				d.decree = proto.Decree(d.Uint())
 				d.readResult()
 				c.put(&d.entry, committed)
 				left -= 1 + len(d.reply)/bytesPerCost
@@ -176,7 +176,7 @@ func (l *Loader) Step() (done bool, err error) {
 		}
 		t.Budget.enforce(c)
 	}
-	if d.failed || len(d.rest) > 0 || t.purges.reset != l.resets { // a Reset has cleared the horizon
+	if d.Failed || len(d.Rest) > 0 || t.purges.reset != l.resets { // a Reset has cleared the horizon
 		t.Reset()
 		return true, ErrBadSnapshot
 	}

@@ -199,7 +199,7 @@ func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 func (t *Table) Withdraw(receipts []byte) {
 	t.purges.withdrawn++
 	t.recent = nil
-	for d := (decoder{rest: receipts}); d.next(); {
+	for d := newDecoder(receipts); d.next(); {
 		c := t.find(clientKey{d.client, string(d.user)})
 		if r := c.find(d.seq); r != nil && r.state == proposed && !plantedbug.Is(KeepRejectedReceipts) {
 			c.remove(d.seq)
@@ -211,7 +211,7 @@ func (t *Table) Withdraw(receipts []byte) {
 // Commit takes the receipts of a committed mutation. A second call for it changes nothing.
 func (t *Table) Commit(decree proto.Decree, batch []byte) {
 	t.committed = max(t.committed, decree)
-	d := decoder{rest: engine.Receipts(batch)}
+	d := newDecoder(engine.Receipts(batch))
 	for d.next() {
 		c := t.useDecoded(d.client, d.user)
 		if plantedbug.Is(SecondaryIgnoresReceipts) && c.find(d.seq) == nil {
@@ -222,7 +222,7 @@ func (t *Table) Commit(decree proto.Decree, batch []byte) {
 		c.put(&d.entry, committed)
 		t.Budget.enforce(c)
 	}
-	if d.failed { // checksums cover mutations, so only a defect can cause this
+	if d.Failed { // checksums cover mutations, so only a defect can cause this
 		t.Forget(1<<63 - 1)
 	}
 }

@@ -2,7 +2,6 @@ package receipt
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"strconv"
@@ -237,17 +236,6 @@ func TestSnapshot(t *testing.T) {
 	}
 	expect(t, &copied, "ann", id(7, 1), Repeated, string(bytes.Repeat([]byte("x"), 100)))
 	expect(t, &copied, "ann", id(7, 2), Execute, "")
-}
-
-func TestDecoderReadsVarintsOfEveryLength(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
-	for i := range 6400 {
-		want, padding := rng.Uint64()>>(i%64), bytes.Repeat([]byte{byte(i)}, i%10)
-		d := decoder{rest: append(binary.AppendUvarint(nil, want), padding...)}
-		if got := d.number(); got != want || len(d.rest) != len(padding) {
-			t.Fatalf("read %#x as %#x, leaving %d of %d bytes", want, got, len(d.rest), len(padding))
-		}
-	}
 }
 
 func TestSizesInTheBudget(t *testing.T) {

@@ -1,6 +1,10 @@
 package txnwire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"pegasus/netcore/varint"
+)
 
 // Outcome is the result of a transaction as a whole. All outcomes but Then and Else are failures,
 // after which nothing is written.
@@ -41,7 +45,7 @@ func (l Records) Append(r Record) Records {
 	if !r.Exists {
 		return append(l, 0)
 	}
-	return appendBytes(binary.AppendUvarint(l, uint64(r.Expire)+1), r.Value)
+	return varint.AppendBytes(binary.AppendUvarint(l, uint64(r.Expire)+1), r.Value)
 }
 
 // Size returns the number of bytes that Records.Append adds for a record.
@@ -56,13 +60,13 @@ func (r Record) Size() int {
 // Next moves the first record of the list into r, as a view. It returns false at the end, and at a
 // malformed record.
 func (l *Records) Next(r *Record) bool {
-	d := decoder{rest: *l}
+	d := varint.Decoder{Rest: *l}
 	*r = Record{}
-	if n := d.uvarint(); n > 0 {
-		*r = Record{Exists: true, Expire: uint32(n - 1), Value: d.bytes()}
+	if n := d.Uint(); n > 0 {
+		*r = Record{Exists: true, Expire: uint32(n - 1), Value: d.Bytes()}
 	}
-	*l = d.rest
-	return !d.failed
+	*l = d.Rest
+	return !d.Failed
 }
 
 // AppendLiveUntil ends the records of a participant with the time at which the first of them may
@@ -94,15 +98,15 @@ func (r *Reply) Failed() bool { return r.Outcome != Then && r.Outcome != Else }
 
 // Append appends the encoded reply.
 func (r *Reply) Append(dst []byte) []byte {
-	return append(appendBytes(append(dst, byte(r.Outcome)), r.Key), r.Results...)
+	return append(varint.AppendBytes(append(dst, byte(r.Outcome)), r.Key), r.Results...)
 }
 
 // Decode decodes a reply as views into b.
 func (r *Reply) Decode(b []byte) error {
-	d := decoder{rest: b}
-	*r = Reply{Outcome: Outcome(d.byte()), Key: d.bytes()}
-	r.Results = d.rest
-	if d.failed {
+	d := varint.Decoder{Rest: b}
+	*r = Reply{Outcome: Outcome(d.Byte()), Key: d.Bytes()}
+	r.Results = d.Rest
+	if d.Failed {
 		return ErrMalformed
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/netcore/varint"
 )
 
 // The limits of a transaction.
@@ -57,12 +58,12 @@ type Ops []byte
 
 // Append returns the list with one more operation.
 func (l Ops) Append(op *Op) Ops {
-	l = appendBytes(append(l, byte(op.Kind)), op.Key)
+	l = varint.AppendBytes(append(l, byte(op.Kind)), op.Key)
 	switch op.Kind {
 	case Check:
-		l = appendBytes(append(l, byte(op.Check)), op.Value)
+		l = varint.AppendBytes(append(l, byte(op.Check)), op.Value)
 	case Put:
-		l = appendBytes(binary.AppendUvarint(l, uint64(op.Expire)), op.Value)
+		l = varint.AppendBytes(binary.AppendUvarint(l, uint64(op.Expire)), op.Value)
 	case Incr:
 		l = binary.AppendVarint(l, op.Increment)
 	}
@@ -75,23 +76,23 @@ func (l *Ops) Next(op *Op) bool {
 	if len(*l) == 0 {
 		return false
 	}
-	d := decoder{rest: *l}
-	*op = Op{Kind: Kind(d.byte()), Key: d.bytes()}
+	d := varint.Decoder{Rest: *l}
+	*op = Op{Kind: Kind(d.Byte()), Key: d.Bytes()}
 	switch op.Kind {
 	case Check:
-		op.Check, op.Value = proto.CheckType(d.byte()), d.bytes()
+		op.Check, op.Value = proto.CheckType(d.Byte()), d.Bytes()
 	case Put:
-		op.Expire, op.Value = uint32(d.uvarint()), d.bytes()
+		op.Expire, op.Value = uint32(d.Uint()), d.Bytes()
 	case Incr:
-		op.Increment = d.varint()
+		op.Increment = d.Int()
 	case Get, Delete:
 	default:
 		return false
 	}
-	if !d.failed {
-		*l = d.rest
+	if !d.Failed {
+		*l = d.Rest
 	}
-	return !d.failed
+	return !d.Failed
 }
 
 // Request is a transaction. Then runs if all conditions in If hold, and otherwise Else.
@@ -122,7 +123,7 @@ const (
 func (r *Request) AppendArgs(dst []byte) []byte {
 	blob := make([]byte, 0, r.Size()+4*binary.MaxVarintLen32)
 	for _, list := range r.Lists() {
-		blob = appendBytes(blob, list)
+		blob = varint.AppendBytes(blob, list)
 	}
 	dst = proto.AppendBlobArg(dst, binary.AppendUvarint(blob, uint64(min(r.Age, maxAge).Microseconds())))
 	if r.Reservation == 0 {
@@ -138,8 +139,8 @@ func (r *Request) AppendArgs(dst []byte) []byte {
 func (r *Request) DecodeArgs(args []byte) error {
 	in := proto.NewReader(args)
 	in.Field()
-	d := decoder{rest: in.Blob()}
-	*r = Request{If: d.bytes(), Then: d.bytes(), Else: d.bytes()}
+	d := varint.Decoder{Rest: in.Blob()}
+	*r = Request{If: d.Bytes(), Then: d.Bytes(), Else: d.Bytes()}
 	for kind, id := in.Field(); kind != proto.TStop && in.Err() == nil; kind, id = in.Field() {
 		switch {
 		case kind == proto.TI64 && id == reservationField:
@@ -153,8 +154,8 @@ func (r *Request) DecodeArgs(args []byte) error {
 	if in.Err() != nil {
 		return in.Err()
 	}
-	r.Age = time.Duration(min(d.uvarint(), uint64(maxAge.Microseconds()))) * time.Microsecond
-	if d.failed || len(d.rest) > 0 {
+	r.Age = time.Duration(min(d.Uint(), uint64(maxAge.Microseconds()))) * time.Microsecond
+	if d.Failed || len(d.Rest) > 0 {
 		return ErrMalformed
 	}
 	return nil
@@ -168,53 +169,4 @@ func (r *Request) HomeKey() []byte {
 		}
 	}
 	return nil
-}
-
-func appendBytes(dst, b []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
-}
-
-// decoder returns zero values after its first failure.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) skip(n int) {
-	if n <= 0 {
-		d.rest, d.failed = nil, true
-	} else {
-		d.rest = d.rest[n:]
-	}
-}
-
-func (d *decoder) byte() (b byte) {
-	if len(d.rest) > 0 {
-		b = d.rest[0]
-	}
-	d.skip(min(len(d.rest), 1))
-	return b
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	d.skip(n)
-	return v
-}
-
-func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.rest)
-	d.skip(n)
-	return v
-}
-
-func (d *decoder) bytes() []byte {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.skip(0)
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
 }

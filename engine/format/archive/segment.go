@@ -12,6 +12,7 @@ import (
 
 	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/varint"
 )
 
 // Mutation is a committed write.
@@ -166,21 +167,11 @@ func decode(file []byte, g proto.GPID, span Span, each func(*Mutation) error) er
 		if raw, err = s2.Decode(raw[:cap(raw)], packed); err != nil {
 			return damaged(err.Error())
 		}
-		for in := raw; len(in) > 0; next++ {
-			m := Mutation{Decree: next}
-			var fields [3]uint64
-			for i := range fields {
-				v, n := binary.Uvarint(in)
-				if n <= 0 {
-					return damaged("a mutation does not decode")
-				}
-				fields[i], in = v, in[n:]
-			}
-			if fields[2] > uint64(len(in)) {
+		for d := (varint.Decoder{Rest: raw}); d.More(); next++ {
+			m := Mutation{Decree: next, Ballot: proto.Ballot(d.Uint()), Timestamp: int64(d.Uint()), Batch: d.Bytes()}
+			if d.Failed {
 				return damaged("a mutation does not decode")
 			}
-			m.Ballot, m.Timestamp, m.Batch = proto.Ballot(fields[0]), int64(fields[1]), in[:fields[2]:fields[2]]
-			in = in[fields[2]:]
 			if err := each(&m); err != nil {
 				return err
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"pegasus/engine"
+	"pegasus/netcore/varint"
 )
 
 // Effects are the buffered writes of a Tx in a form that an intent stores. They have no timetags
@@ -74,34 +75,22 @@ func (m *write) appendEffect(dst []byte) []byte {
 	if m.stamped {
 		flags |= effectStamped
 	}
-	dst = append(binary.AppendUvarint(append(dst, flags), uint64(len(m.key))), m.key...)
-	dst = append(binary.AppendUvarint(dst, uint64(len(m.value))), m.value...)
-	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.expire)), uint64(m.at))
+	dst = varint.AppendBytes(varint.AppendBytes(append(dst, flags), m.key), m.value)
+	return varint.Append(dst, uint64(m.expire), uint64(m.at))
 }
 
 // eachEffect visits the writes of a list, and reports whether all of it decodes.
 func eachEffect(effects []byte, visit func(write)) (ok bool) {
-	ok = true
-	number := func() uint64 {
-		v, n := binary.Uvarint(effects)
-		ok, effects = ok && n > 0, effects[max(n, 0):]
-		return v
-	}
-	blob := func() []byte {
-		n := min(number(), uint64(len(effects))) // the next number fails if it is cut
-		b := effects[:n:n]
-		effects = effects[n:]
-		return b
-	}
-	for ok && len(effects) > 0 {
-		flags := number()
-		m := write{key: blob(), value: blob(), expire: uint32(number()), at: int64(number())}
+	for d := (varint.Decoder{Rest: effects}); d.More(); {
+		flags := d.Uint()
+		m := write{key: d.Bytes(), value: d.Bytes(), expire: uint32(d.Uint()), at: int64(d.Uint())}
 		m.gone, m.stamped = flags&effectGone != 0, flags&effectStamped != 0
-		if ok = ok && (!m.stamped || len(m.value) >= 8); ok {
-			visit(m)
+		if d.Failed || m.stamped && len(m.value) < 8 {
+			return false
 		}
+		visit(m)
 	}
-	return ok
+	return true
 }
 
 // FilterEffects returns the effects on the raw keys that keep accepts. A malformed list is returned

@@ -14,6 +14,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/varint"
 )
 
 // An evaluation is tried on the loop first. If it misses a record or is long, it starts again as a
@@ -164,7 +165,7 @@ func (e *evaluation) ask(s *share, queries ...query) bool {
 }
 
 func (e *evaluation) setQuestion(s *share, queries ...query) {
-	e.asked, e.question = s, appendNumbers([]byte{mark, kindFetch}, uint64(e.env.ConfirmedNow()))
+	e.asked, e.question = s, varint.Append([]byte{mark, kindFetch}, uint64(e.env.ConfirmedNow()))
 	for i := range queries {
 		e.question = queries[i].append(e.question)
 	}

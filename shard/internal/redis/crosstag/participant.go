@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/varint"
 )
 
 // A preview returns all records of most small keys.
@@ -72,17 +73,17 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	if !env.Unconfirmed {
 		h.now = work.Now()
 	}
-	d := decoder{rest: payload[1:]}
-	kind := d.number()
+	d := varint.Decoder{Rest: payload[1:]}
+	kind := d.Uint()
 	s.outline = kind == kindOutline
 	switch kind {
 	case kindRehearse, kindOutline:
-		s.rehearse(work, d.rest, &h)
+		s.rehearse(work, d.Rest, &h)
 	case kindFetch:
 		work.Native(0, func() bool { return s.fetchAll(work, &d) })
 	case kindTrack:
 		work.Native(0, func() bool { return false })
-		access = d.access()
+		access = decodeAccess(&d)
 	default:
 		work.Native(0, func() bool { return false })
 	}
@@ -156,11 +157,11 @@ func (s *source) fetchForRehearsal(q query) (engine.Outcome, error) {
 }
 
 // fetchAll answers the queries of the home. It returns false, for redis.Work.Native.
-func (s *source) fetchAll(work *redis.Work, d *decoder) (keep bool) {
-	s.now = min(s.now, uint32(d.number()))
-	for d.more() && !work.Stopped() {
-		q := d.query()
-		if !d.failed {
+func (s *source) fetchAll(work *redis.Work, d *varint.Decoder) (keep bool) {
+	s.now = min(s.now, uint32(d.Uint()))
+	for d.More() && !work.Stopped() {
+		q := decodeQuery(d)
+		if !d.Failed {
 			outcome, err := s.answer(&q)
 			stopUnlessFound(work, outcome, err)
 			work.Spent += len(s.list) // the limits of a query keep it short enough for the loop
@@ -188,9 +189,9 @@ func (s *source) answer(q *query) (engine.Outcome, error) {
 	switch outcome {
 	case engine.Found:
 		q.keysOnly = s.outline && len(keystore.KeyPrefix(q.lower)) == len(q.lower)
-		s.result = appendBytes(appendBytes(append(s.result, entryPresent), q.lower), q.valueOf(value))
+		s.result = varint.AppendBytes(varint.AppendBytes(append(s.result, entryPresent), q.lower), q.valueOf(value))
 	case engine.NotFound:
-		s.result = appendBytes(append(s.result, entryAbsent), q.lower)
+		s.result = varint.AppendBytes(append(s.result, entryAbsent), q.lower)
 	default:
 		return outcome, s.gets.Err(0)
 	}
@@ -225,10 +226,10 @@ func (s *source) answerRange(q query) (engine.Outcome, error) {
 		q.upper = successor(s.list[len(s.list)-1].key)
 	}
 	s.addFlight(&q)
-	s.result = appendBytes(appendBytes(append(s.result, entrySpan, bit(q.keysOnly)), q.lower), q.upper)
-	s.result = appendNumbers(s.result, uint64(len(s.list)))
+	s.result = varint.AppendBytes(varint.AppendBytes(append(s.result, entrySpan, bit(q.keysOnly)), q.lower), q.upper)
+	s.result = varint.Append(s.result, uint64(len(s.list)))
 	for _, r := range s.list {
-		s.result = appendBytes(appendBytes(s.result, r.key), r.value)
+		s.result = varint.AppendBytes(varint.AppendBytes(s.result, r.key), r.value)
 	}
 	return engine.Found, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/varint"
 )
 
 const (
@@ -55,43 +56,43 @@ func hashKeyOf(raw []byte) []byte {
 
 // load adds entries, which must stay unchanged. It returns false if they are malformed.
 func (r *records) load(entries []byte) bool {
-	d := decoder{rest: entries}
-	for d.more() {
-		switch kind := d.number(); kind {
+	d := varint.Decoder{Rest: entries}
+	for d.More() {
+		switch kind := d.Uint(); kind {
 		case entryPresent, entryAbsent:
 			if r.points == nil {
 				r.points = map[string][]byte{}
 			}
 			var value []byte
-			key := d.bytes()
+			key := d.Bytes()
 			if kind == entryPresent {
-				value = d.bytes()
+				value = d.Bytes()
 			}
 			r.points[view(key)] = value
 		case entrySpan:
 			r.loadSpan(&d)
 		default:
-			d.fail()
+			d.Fail()
 		}
 	}
-	return !d.failed
+	return !d.Failed
 }
 
-func (r *records) loadSpan(d *decoder) {
+func (r *records) loadSpan(d *varint.Decoder) {
 	set := &r.spans
-	if d.number() != 0 {
+	if d.Uint() != 0 {
 		set = &r.keySpans
 	}
-	s := span{lower: d.bytes(), upper: d.bytes()}
-	s.rows = make([]row, d.upTo(len(d.rest)))
+	s := span{lower: d.Bytes(), upper: d.Bytes()}
+	s.rows = make([]row, d.UpTo(len(d.Rest)))
 	for i := range s.rows {
-		s.rows[i] = row{d.bytes(), d.bytes()}
+		s.rows[i] = row{d.Bytes(), d.Bytes()}
 	}
 	if *set == nil {
 		*set = map[string][]*span{}
 	}
 	hash := view(hashKeyOf(s.lower))
-	if !d.failed {
+	if !d.Failed {
 		(*set)[hash] = fillGaps((*set)[hash], s)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/varint"
 )
 
 // Every payload begins with mark, which no native operation does. Numbers are unsigned varints, and
@@ -51,8 +52,8 @@ func AccessOf(effects []byte) *redis.Access {
 	if note == nil {
 		return nil
 	}
-	d := decoder{rest: note}
-	return d.access()
+	d := varint.Decoder{Rest: note}
+	return decodeAccess(&d)
 }
 
 // header is the part of a result that describes its primary.
@@ -78,8 +79,8 @@ func headerOf(b []byte) header {
 // evaluation keeps its time while it fetches, so a compaction may drop records that are alive for
 // it.
 func NoteCompaction(payload, result []byte, dropped uint32) {
-	d := decoder{rest: payload[1:]}
-	if d.number() == kindFetch && uint64(dropped) > d.number() && len(result) >= headerLen {
+	d := varint.Decoder{Rest: payload[1:]}
+	if d.Uint() == kindFetch && uint64(dropped) > d.Uint() && len(result) >= headerLen {
 		h := headerOf(result)
 		h.compacted = true
 		h.put(result)
@@ -94,8 +95,8 @@ type query struct {
 }
 
 func (q *query) append(dst []byte) []byte {
-	dst = appendBytes(appendBytes(append(dst, bit(q.reverse)|bit(q.keysOnly)<<1), q.lower), q.upper)
-	return appendNumbers(dst, uint64(q.rows), uint64(q.bytes))
+	dst = varint.AppendBytes(varint.AppendBytes(append(dst, bit(q.reverse)|bit(q.keysOnly)<<1), q.lower), q.upper)
+	return varint.Append(dst, uint64(q.rows), uint64(q.bytes))
 }
 
 func bit(set bool) byte {
@@ -105,81 +106,28 @@ func bit(set bool) byte {
 	return 0
 }
 
-func appendNumbers(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
-}
-
-func appendBytes(dst, b []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
-}
-
 // appendAccess appends an access without its reads, which appendRead adds.
 func appendAccess(dst []byte, a *redis.Access) []byte {
-	return append(appendNumbers(dst, uint64(a.By.Subscription), uint64(a.By.Client)), bit(a.By.Reads), bit(a.TooMany))
+	return append(varint.Append(dst, uint64(a.By.Subscription), uint64(a.By.Client)), bit(a.By.Reads), bit(a.TooMany))
 }
 
 func appendRead(dst []byte, r *redis.KeyRead) []byte {
-	return append(appendNumbers(appendBytes(dst, r.Name), uint64(r.Deadline)), bit(r.Overwritten))
+	return append(varint.Append(varint.AppendBytes(dst, r.Name), uint64(r.Deadline)), bit(r.Overwritten))
 }
 
-// decoder returns zero values after its first error.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) more() bool { return len(d.rest) > 0 }
-
-func (d *decoder) fail() { d.rest, d.failed = nil, true }
-
-func (d *decoder) number() uint64 {
-	n, size := binary.Uvarint(d.rest)
-	if size <= 0 {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return n
-}
-
-// upTo reads a number with an upper bound.
-func (d *decoder) upTo(most int) int {
-	n := d.number()
-	if n > uint64(most) {
-		d.fail()
-		return 0
-	}
-	return int(n)
-}
-
-// bytes returns a view, which is nil only after an error.
-func (d *decoder) bytes() []byte {
-	n := d.number()
-	if d.failed || n > uint64(len(d.rest)) {
-		d.fail()
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) query() query {
-	flags := d.number()
+func decodeQuery(d *varint.Decoder) query {
+	flags := d.Uint()
 	return query{
-		reverse: flags&1 != 0, keysOnly: flags&2 != 0, lower: d.bytes(), upper: d.bytes(), rows: d.upTo(maxRows), bytes: d.upTo(roundBytes),
+		reverse: flags&1 != 0, keysOnly: flags&2 != 0, lower: d.Bytes(), upper: d.Bytes(), rows: d.UpTo(maxRows), bytes: d.UpTo(roundBytes),
 	}
 }
 
-// access takes the rest of the input.
-func (d *decoder) access() *redis.Access {
-	by := proto.Tracker{Subscription: int64(d.number()), Client: int64(d.number()), Reads: d.number() != 0}
-	a := &redis.Access{By: by, TooMany: d.number() != 0}
-	for d.more() {
-		a.Reads = append(a.Reads, redis.KeyRead{Name: bytes.Clone(d.bytes()), Deadline: int64(d.number()), Overwritten: d.number() != 0})
+// decodeAccess takes the rest of the input.
+func decodeAccess(d *varint.Decoder) *redis.Access {
+	by := proto.Tracker{Subscription: int64(d.Uint()), Client: int64(d.Uint()), Reads: d.Uint() != 0}
+	a := &redis.Access{By: by, TooMany: d.Uint() != 0}
+	for d.More() {
+		a.Reads = append(a.Reads, redis.KeyRead{Name: bytes.Clone(d.Bytes()), Deadline: int64(d.Uint()), Overwritten: d.Uint() != 0})
 	}
 	return a
 }
