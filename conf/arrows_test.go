@@ -44,6 +44,7 @@ var arrows = map[string][]string{
 	"netcore/health/stall":                {},
 	"netcore/health/diskspeed":            {"netcore/proto"},
 	"netcore/internal/insecure":           {},
+	"engine/extsort":                      {}, // clients have it too
 	"engine/format/recordpipe":            {}, // clients have it too
 	"netcore/access":                      {"netcore/proto"},
 	"netcore/access/audit":                {"netcore/access", "netcore/proto", "netcore/clustertime/timesource"},
@@ -177,7 +178,7 @@ var arrows = map[string][]string{
 
 	// shard/bulkfiles makes the files that shard/internal/copies/bulkload fetches; it is a tool, and knows no
 	// server.
-	"shard/bulkfiles": {"engine/format/...", "engine/objstore", "engine", "engine/rocks", "netcore/..."},
+	"shard/bulkfiles": {"engine/extsort", "engine/format/...", "engine/objstore", "engine", "engine/rocks", "netcore/..."},
 
 	// The simulators run all that is pure, of servers, metas and clients: one partition, a cluster,
 	// and clusters that duplicate to each other.
@@ -243,7 +244,7 @@ var arrows = map[string][]string{
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
-	"clientlib/internal/wholekey":   {"clientlib", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
+	"clientlib/internal/wholekey":   {"clientlib", "engine", "engine/extsort", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/redisconn":  {"clientlib", "clientlib/internal/waits", "clientlib/internal/wholekey", "netcore/resp"},
 	"clientlib/internal/waits":      {},
 	"clientlib/internal/toredis":    {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "netcore/proto"},

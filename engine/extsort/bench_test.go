@@ -1,4 +1,4 @@
-package bulkfiles
+package extsort
 
 import (
 	"encoding/binary"
@@ -12,23 +12,20 @@ func BenchmarkSorter(b *testing.B) {
 	const records, partitions = 500_000, 8
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for b.Loop() {
-		s, err := newSorter(b.TempDir(), records*15, runtime.GOMAXPROCS(0), partitions)
-		if err != nil {
-			b.Fatal(err)
-		}
+		s := New(Options{Dir: b.TempDir(), Memory: records * 15, Parallel: runtime.GOMAXPROCS(0), Partitions: partitions})
 		key, value := make([]byte, 32), make([]byte, 112)
 		for range records {
 			binary.BigEndian.PutUint64(key[20:], rnd.Uint64())
-			if err := s.add(0, rnd.Uint32N(partitions), key, nil, value); err != nil {
+			if err := s.Add(0, rnd.Uint32N(partitions), key, nil, value); err != nil {
 				b.Fatal(err)
 			}
 		}
-		atATime, err := s.sorted()
+		concurrency, err := s.Finish()
 		if err != nil {
 			b.Fatal(err)
 		}
 		for p := range partitions {
-			m, err := s.merge(p, atATime)
+			m, err := s.Merge(p, concurrency)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -38,7 +35,7 @@ func BenchmarkSorter(b *testing.B) {
 				}
 			}
 		}
-		if err := s.close(); err != nil {
+		if err := s.Close(); err != nil {
 			b.Fatal(err)
 		}
 	}

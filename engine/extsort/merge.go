@@ -1,4 +1,4 @@
-package bulkfiles
+package extsort
 
 import (
 	"bufio"
@@ -10,8 +10,8 @@ import (
 	"io"
 )
 
-// merged iterates over the records of one partition in key order.
-type merged struct {
+// Iterator iterates over the records of one partition in key order.
+type Iterator struct {
 	heads heads
 
 	Key, Value []byte // valid until the next call of Next
@@ -27,17 +27,18 @@ type head struct {
 	value  int // bytes
 }
 
-// merge starts merging a partition, with its share of the memory of atATime concurrent merges.
-func (s *sorter) merge(part, atATime int) (*merged, error) {
-	m := &merged{}
-	size := min(max(s.memory/(max(1, len(s.runs))*atATime), leastRead), mostRead)
+// Merge starts merging a partition, with its share of the memory of as many merges as
+// Finish allows.
+func (s *Sorter) Merge(part, concurrency int) (*Iterator, error) {
+	m := &Iterator{}
+	size := min(max(s.opts.Memory/(len(s.runs)*concurrency), minReadBuffer), maxReadBuffer)
 	for _, r := range s.runs {
 		m.Replaced += r.replaced[uint32(part)]
 		begin, end := r.begins[part], r.begins[part+1]
 		if begin == end {
 			continue
 		}
-		h := &head{order: r.order, in: bufio.NewReaderSize(io.NewSectionReader(s.scratch, begin, end-begin), min(size, int(end-begin)))}
+		h := &head{order: r.order, in: bufio.NewReaderSize(io.NewSectionReader(s.sorted, begin, end-begin), min(size, int(end-begin)))}
 		if _, err := h.next(); err != nil {
 			return nil, err
 		}
@@ -48,7 +49,7 @@ func (s *sorter) merge(part, atATime int) (*merged, error) {
 }
 
 // Next moves to the next record; false at the end.
-func (m *merged) Next() (bool, error) {
+func (m *Iterator) Next() (bool, error) {
 	if len(m.heads) == 0 {
 		return false, nil
 	}
@@ -76,7 +77,7 @@ func (m *merged) Next() (bool, error) {
 	return true, nil
 }
 
-func (m *merged) advance() error {
+func (m *Iterator) advance() error {
 	more, err := m.heads[0].next()
 	if more {
 		heap.Fix(&m.heads, 0)

@@ -1,4 +1,6 @@
-package bulkfiles
+// Package extsort is an external merge sort. It takes any number of records in any order, and
+// returns them by partition and key, each key once, within a given amount of memory.
+package extsort
 
 import (
 	"bufio"
@@ -6,7 +8,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -14,16 +15,34 @@ import (
 	"sync"
 )
 
-// sorter takes records in any order and returns them by partition and key, each key once. It spills
-// to one unlinked file, which disappears with the process.
-//
-// Records are collected in a chunk. A full chunk is sorted and written as a run while the next one
-// fills.
-type sorter struct {
-	memory, parallel, partitions int
+// Options are the resources of a Sorter.
+type Options struct {
+	// Dir holds the temporary file, which needs as much space as the records; "" is os.TempDir.
+	Dir string
+	// Memory is the size in bytes of all chunks together, and later that of all read buffers.
+	Memory int
+	// Parallel is the number of full chunks that are sorted while Add fills another. With 0, Add
+	// waits for each.
+	Parallel int
+	// Partitions is the number of separately sorted outputs.
+	Partitions int
+	// StrictMemory makes the Sorter fail with ErrMemory once the smallest read buffers of its runs
+	// would exceed Memory.
+	StrictMemory bool
+}
 
-	scratch *os.File
-	end     int64 // of the runs
+// ErrMemory means that the records cannot be merged within Options.Memory.
+var ErrMemory = errors.New("too many records to sort")
+
+// Sorter collects records in a chunk. A full chunk is sorted and written to a temporary file as a
+// run; records that fit into one chunk need no file. One goroutine calls Add and then Finish. After
+// that, several may call Merge.
+type Sorter struct {
+	opts Options
+
+	file    *os.File    // nil until the first chunk is full
+	sorted  io.ReaderAt // has the runs: the file, or the memory with the only run
+	end     int64       // the offset of the next run
 	runs    []*run
 	chunk   *chunk
 	free    chan *chunk
@@ -36,9 +55,10 @@ const (
 	// Chunks and runs store a record as u32 source, u32 length of the key, u32 length of the value,
 	// key and value, little endian.
 	storedHeader = 12
-	// leastRead is the smallest read buffer of a run during the merge.
-	leastRead = 4 << 10
-	mostRead  = 1 << 20
+	// These bound the read buffer of a run during the merge.
+	minReadBuffer = 4 << 10
+	maxReadBuffer = 1 << 20
+
 	entrySize = 16
 )
 
@@ -64,24 +84,20 @@ type chunk struct {
 	common  []byte // the common prefix of all keys
 }
 
-func newSorter(temp string, memory, parallel, partitions int) (*sorter, error) {
-	f, err := os.CreateTemp(temp, ".pegasus-*")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	s := &sorter{memory: memory, parallel: parallel, partitions: partitions, scratch: f, free: make(chan *chunk, parallel+1)}
-	for range parallel + 1 {
-		s.free <- &chunk{limit: min(memory/(parallel+1), math.MaxInt32)}
+// New returns an empty Sorter. The caller closes it.
+func New(o Options) *Sorter {
+	chunks := o.Parallel + 1
+	s := &Sorter{opts: o, free: make(chan *chunk, chunks)}
+	for range chunks {
+		s.free <- &chunk{limit: min(o.Memory/chunks, math.MaxInt32)}
 	}
 	s.chunk = <-s.free
-	return s, nil
+	return s
 }
 
-// add copies a record, whose stored value is header followed by value.
-func (s *sorter) add(source, part uint32, key, header, value []byte) error {
+// Add copies a record, whose value is header followed by value. Among records with equal keys, the
+// last one of the highest source wins.
+func (s *Sorter) Add(source, part uint32, key, header, value []byte) error {
 	size := storedHeader + len(key) + len(header) + len(value)
 	if c := s.chunk; len(c.entries) > 0 && len(c.arena)+size+(len(c.entries)+1)*entrySize > c.limit {
 		if err := s.spill(); err != nil {
@@ -110,16 +126,23 @@ func (s *sorter) add(source, part uint32, key, header, value []byte) error {
 }
 
 // spill writes the chunk in the background, and takes a free one.
-func (s *sorter) spill() error {
-	if (len(s.runs)+1)*leastRead > s.memory {
-		return fmt.Errorf("these are too many records to sort with %d MiB of memory: say --memory %dMiB", s.memory>>20, s.memory>>20*4)
+func (s *Sorter) spill() (err error) {
+	if s.opts.StrictMemory && (len(s.runs)+1)*minReadBuffer > s.opts.Memory {
+		return ErrMemory
 	}
-	c, r := s.chunk, &run{order: len(s.runs), begins: make([]int64, s.partitions+1), replaced: map[uint32]int64{}}
-	s.runs = append(s.runs, r)
+	if s.file == nil {
+		if s.file, err = os.CreateTemp(s.opts.Dir, ".pegasus-sort-*"); err != nil {
+			return err
+		}
+		// Nothing remains if the process is killed. Windows refuses, and Close removes the file.
+		_ = os.Remove(s.file.Name())
+		s.sorted = s.file
+	}
+	c, r := s.chunk, s.newRun()
 	at := s.end
 	s.end += int64(len(c.arena))
 	s.sorting.Go(func() {
-		err := c.write(s.scratch, at, r)
+		err := c.write(io.NewOffsetWriter(s.file, at), at, r)
 		s.mu.Lock()
 		if s.err == nil {
 			s.err = err
@@ -132,6 +155,12 @@ func (s *sorter) spill() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
+}
+
+func (s *Sorter) newRun() *run {
+	r := &run{order: len(s.runs), begins: make([]int64, s.opts.Partitions+1), replaced: map[uint32]int64{}}
+	s.runs = append(s.runs, r)
+	return r
 }
 
 func (c *chunk) key(e *entry) []byte {
@@ -164,10 +193,10 @@ func (c *chunk) sort() {
 	})
 }
 
-// write makes a run at an offset of a file.
-func (c *chunk) write(f *os.File, at int64, r *run) error {
+// write sorts the chunk and writes it as run r to out, which is at the offset at.
+func (c *chunk) write(out io.Writer, at int64, r *run) error {
 	c.sort()
-	w := bufio.NewWriterSize(io.NewOffsetWriter(f, at), 256<<10)
+	w := bufio.NewWriterSize(out, min(len(c.arena), 256<<10))
 	part := 0
 	r.begins[0] = at
 	for i := range c.entries {
@@ -192,21 +221,28 @@ func (c *chunk) write(f *os.File, at int64, r *run) error {
 	return w.Flush()
 }
 
-// sorted ends the input. It returns how many partitions may be merged at a time.
-func (s *sorter) sorted() (atATime int, err error) {
-	if len(s.chunk.entries) > 0 {
-		if err := s.spill(); err != nil {
-			return 0, err
-		}
+// Finish ends the input. It returns how many partitions may be merged at a time.
+func (s *Sorter) Finish() (concurrency int, err error) {
+	if s.file == nil {
+		only := bytes.NewBuffer(make([]byte, 0, len(s.chunk.arena)))
+		err = s.chunk.write(only, 0, s.newRun())
+		s.sorted = bytes.NewReader(only.Bytes())
+	} else if len(s.chunk.entries) > 0 {
+		err = s.spill()
 	}
 	s.sorting.Wait()
 	s.chunk, s.free = nil, nil
-	atATime = min(s.parallel, max(1, s.memory/(max(1, len(s.runs))*4*leastRead)))
-	return atATime, s.err
+	concurrency = min(s.opts.Parallel, s.opts.Memory/(len(s.runs)*4*minReadBuffer))
+	return max(1, concurrency), cmp.Or(err, s.err)
 }
 
-// close waits for runs under way.
-func (s *sorter) close() error {
+// Close waits for the runs that are being written, and removes the temporary file.
+func (s *Sorter) Close() error {
 	s.sorting.Wait()
-	return s.scratch.Close()
+	if s.file == nil {
+		return nil
+	}
+	err := s.file.Close()
+	_ = os.Remove(s.file.Name()) // only Windows still has it
+	return err
 }

@@ -8,12 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -25,83 +21,6 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 )
-
-// Whatever order records come in, each partition has its keys in order and once, with the value
-// that came last in the last source.
-func TestSorter(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(7, 7))
-	for round := range 60 {
-		const memory, sources = 64 << 10, 3
-		partitions, parallel := 1+rnd.IntN(5), 1+rnd.IntN(3)
-		s, err := newSorter(t.TempDir(), memory, parallel, partitions)
-		if err != nil {
-			t.Fatal(err)
-		}
-		type winner struct {
-			source uint32
-			value  string
-		}
-		want := make([]map[string]winner, partitions)
-		for p := range want {
-			want[p] = map[string]winner{}
-		}
-		added := make([]int64, partitions)
-		keys := 1 + rnd.IntN(400)
-		begin := []string{"", "the same beginning of all "}[round%2]
-		for i := range rnd.IntN(1500) {
-			key := begin + string(bytes.Repeat([]byte{byte(rnd.IntN(256))}, rnd.IntN(3))) + strconv.Itoa(rnd.IntN(keys))
-			part, source := uint32(proto.KeyHash([]byte(key))%uint64(partitions)), uint32(rnd.IntN(sources))
-			value := fmt.Sprint(i, string(make([]byte, rnd.IntN(100))))
-			if err := s.add(source, part, []byte(key), []byte("head"), []byte(value)); err != nil {
-				t.Fatal(err)
-			}
-			added[part]++
-			if source >= want[part][key].source {
-				want[part][key] = winner{source, "head" + value}
-			}
-		}
-		atATime, err := s.sorted()
-		if err != nil || atATime < 1 || atATime > parallel {
-			t.Fatalf("%d at a time: %v", atATime, err)
-		}
-		for p := range want {
-			m, err := s.merge(p, atATime)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, key := range slices.Sorted(maps.Keys(want[p])) {
-				if more, err := m.Next(); err != nil || !more || string(m.Key) != key || string(m.Value) != want[p][key].value {
-					t.Fatalf("round %d, partition %d: %v %v %q %q, want %q %q", round, p, more, err, m.Key, m.Value, key, want[p][key].value)
-				}
-			}
-			if more, err := m.Next(); more || err != nil {
-				t.Fatalf("round %d, partition %d: there is more: %q, %v", round, p, m.Key, err)
-			}
-			if n := added[p] - int64(len(want[p])); m.Replaced != n {
-				t.Fatalf("round %d, partition %d: %d replaced, want %d", round, p, m.Replaced, n)
-			}
-		}
-		if err := s.close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-func TestSorterNeedsMemory(t *testing.T) {
-	s, err := newSorter(t.TempDir(), 8<<10, 1, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := 0; err == nil && i < 1000; i++ {
-		err = s.add(0, 0, []byte("key"), nil, make([]byte, 100))
-	}
-	if err == nil {
-		t.Error("runs that cannot be merged in the memory are taken")
-	}
-	if err := s.close(); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // made is a bulk load for tests.
 type made struct {

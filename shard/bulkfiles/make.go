@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"pegasus/engine"
+	"pegasus/engine/extsort"
 	"pegasus/engine/format/backup"
 	"pegasus/engine/format/bulkload"
 	"pegasus/engine/format/recordpipe"
@@ -82,16 +83,12 @@ func Make(ctx context.Context, o Options, from *recordpipe.Reader) (err error) {
 	}
 	defer func() { err = errors.Join(err, remove()) }()
 	count := int(o.Table.PartitionCount)
-	s, err := newSorter(o.Temp, o.Memory, o.Parallel, count)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	if err := read(ctx, s, from); err != nil {
-		return err
-	}
-	atATime, err := s.sorted()
-	if err != nil {
+	s := extsort.New(extsort.Options{Dir: o.Temp, Memory: o.Memory, Parallel: o.Parallel, Partitions: count, StrictMemory: true})
+	defer func() { err = errors.Join(err, s.Close()) }()
+	concurrency, err := sortRecords(ctx, s, count, from)
+	if errors.Is(err, extsort.ErrMemory) {
+		return fmt.Errorf("these are too many records to sort with %d MiB of memory: say --memory %dMiB", o.Memory>>20, o.Memory>>20*4)
+	} else if err != nil {
 		return err
 	}
 	debug.FreeOSMemory() // release the sort buffers before merging
@@ -99,14 +96,14 @@ func Make(ctx context.Context, o Options, from *recordpipe.Reader) (err error) {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(atATime)
+	g.SetLimit(concurrency)
 	for i := range count {
 		g.Go(func() error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			w := &writer{o: &o, ctx: ctx, path: filepath.Join(dir, strconv.Itoa(i)), p: Partition{Index: i}}
-			if err := w.partition(s, atATime); err != nil {
+			if err := w.partition(s, concurrency); err != nil {
 				return fmt.Errorf("partition %d: %w", i, err)
 			}
 			return o.Done(w.p)
@@ -118,36 +115,36 @@ func Make(ctx context.Context, o Options, from *recordpipe.Reader) (err error) {
 	return bulkload.WriteInfo(context.WithoutCancel(ctx), o.Store, o.Folder, o.Table)
 }
 
-// read adds all records to the sorter, with values in the stored layout.
-func read(ctx context.Context, s *sorter, from *recordpipe.Reader) error {
+// sortRecords adds all records to the sorter, with values in the stored layout, and finishes it.
+func sortRecords(ctx context.Context, s *extsort.Sorter, partitions int, from *recordpipe.Reader) (concurrency int, err error) {
 	tag, header := engine.Timetag(time.Now().UnixMicro(), 0, false), make([]byte, 0, valueHeader)
 	for n := 0; ; n++ {
 		if n%1024 == 0 && ctx.Err() != nil {
-			return ctx.Err()
+			return 0, ctx.Err()
 		}
 		r, err := from.Next()
 		switch {
 		case errors.Is(err, io.EOF) && n == 0:
-			return ErrNoRecords
+			return 0, ErrNoRecords
 		case errors.Is(err, io.EOF):
-			return nil
+			return s.Finish()
 		case err != nil:
-			return err
+			return 0, err
 		}
 		hash, ok := engine.KeyHash(r.Key)
 		if !ok {
-			return fmt.Errorf("%.64q is not a valid record key", r.Key)
+			return 0, fmt.Errorf("%.64q is not a valid record key", r.Key)
 		}
 		if hashKey, _, _ := engine.SplitKey(r.Key); engine.IsTransactionHashKey(hashKey) {
-			return fmt.Errorf("the hash key %q is reserved for transactions", hashKey)
+			return 0, fmt.Errorf("the hash key %q is reserved for transactions", hashKey)
 		}
 		var expire uint32
 		if r.Expires != 0 {
 			expire = uint32(r.Expires - engine.EpochOffset)
 		}
 		header = engine.AppendValueHeader(header[:0], expire, tag)
-		if err := s.add(r.Source, uint32(hash%uint64(s.partitions)), r.Key, header, r.Value); err != nil {
-			return err
+		if err := s.Add(r.Source, uint32(hash%uint64(partitions)), r.Key, header, r.Value); err != nil {
+			return 0, err
 		}
 	}
 }
@@ -163,8 +160,8 @@ type writer struct {
 	p     Partition
 }
 
-func (w *writer) partition(s *sorter, atATime int) (err error) {
-	m, err := s.merge(w.p.Index, atATime)
+func (w *writer) partition(s *extsort.Sorter, concurrency int) (err error) {
+	m, err := s.Merge(w.p.Index, concurrency)
 	if err != nil {
 		return err
 	}
@@ -192,7 +189,7 @@ func (w *writer) partition(s *sorter, atATime int) (err error) {
 	}
 	w.p.Replaced = m.Replaced
 	if w.p.Records+w.p.Expired == 0 {
-		if err := w.put(filler(w.p.Index, s.partitions)); err != nil {
+		if err := w.put(filler(w.p.Index, int(w.o.Table.PartitionCount))); err != nil {
 			return err
 		}
 	}

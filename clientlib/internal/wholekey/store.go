@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"sort"
 	"time"
 
@@ -40,10 +41,13 @@ func (e entry) key() []byte   { return e[entryHeader:e.keyEnd()] }
 func (e entry) value() []byte { return e[e.keyEnd():e.size()] }
 
 // record returns a copy of the entry.
-func (e entry) record() *clientlib.Record {
-	e = bytes.Clone(e[:e.size()])
-	hash, sort, _ := engine.SplitKey(e.key())
-	v, _ := engine.ParseValue(engine.DataV0, e.value())
+func (e entry) record() *clientlib.Record { return copyRecord(e.key(), e.value()) }
+
+// copyRecord returns a record with a copy of a raw key and of a value in the layout engine.DataV0.
+func copyRecord(key, value []byte) *clientlib.Record {
+	both := slices.Concat(key, value)
+	hash, sort, _ := engine.SplitKey(both[:len(key)])
+	v, _ := engine.ParseValue(engine.DataV0, both[len(key):])
 	r := &clientlib.Record{HashKey: hash, SortKey: sort, Value: v.User, TTL: clientlib.NoTTL}
 	if v.Expire != 0 {
 		r.Expires = time.Unix(int64(v.Expire)+engine.EpochOffset, 0)

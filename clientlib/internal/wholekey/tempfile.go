@@ -22,10 +22,15 @@ func (t *tempFile) Write(b []byte) (n int, err error) {
 		n, err = t.file.WriteAt(b, t.size)
 	}
 	t.size += int64(n)
-	if err != nil {
-		return n, fmt.Errorf("cannot buffer records in $TMPDIR: %w", err)
+	return n, tempFileError(err)
+}
+
+// tempFileError names the folder in the error of a temporary file, if there is one.
+func tempFileError(err error) error {
+	if err == nil {
+		return nil
 	}
-	return n, nil
+	return fmt.Errorf("cannot buffer records in $TMPDIR: %w", err)
 }
 
 func (t *tempFile) close() {
