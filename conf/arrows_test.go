@@ -399,6 +399,9 @@ func TestImportArrows(t *testing.T) {
 					}
 				}
 			}
+			if within(i, "github.com/bytedance/sonic") && folder != "netcore/jsonanswer" {
+				t.Errorf("%s imports sonic; use netcore/jsonanswer", folder)
+			}
 			if slices.Contains(pure, folder) && slices.Contains(impure, i) {
 				t.Errorf("%s is pure and imports %q", folder, i)
 			}

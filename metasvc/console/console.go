@@ -5,13 +5,13 @@ package console
 
 import (
 	"embed"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"path"
 
 	"pegasus/netcore/health/statename"
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/jsonanswer"
 )
 
 //go:embed assets
@@ -30,7 +30,7 @@ func Page(name string) (r httpfront.Response, ok bool) {
 	}
 	body, err := fs.ReadFile(embedded, path.Join("assets", name))
 	if name == "states.js" { // generated, so that the shell and the console share one list
-		body, err = json.Marshal(statename.All())
+		body, err = jsonanswer.Marshal(statename.All())
 		body = fmt.Appendf(nil, "export const states = %s;\n", body)
 	}
 	if err != nil {

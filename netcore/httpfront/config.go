@@ -1,7 +1,6 @@
 package httpfront
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/url"
@@ -9,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"pegasus/netcore/jsonanswer"
 )
 
 // Config shows the effective configuration of a daemon in the pages that Apache Pegasus has for its flags: /config, /configs and
@@ -60,7 +61,7 @@ func (c *Config) add(section string, tree map[string]any) {
 		case int64:
 			k.Type, k.Value = "int64", fmt.Sprint(v)
 		default:
-			b, err := json.Marshal(v)
+			b, err := jsonanswer.Marshal(v)
 			k.Type, k.Value = "list", string(b)
 			if err != nil {
 				k.Value = fmt.Sprint(v)
@@ -142,7 +143,7 @@ func (c *Config) Update(args url.Values) Response {
 }
 
 func configJSON(v any) Response {
-	body, err := json.Marshal(v)
+	body, err := jsonanswer.Marshal(v)
 	if err != nil {
 		return Text(500, err.Error())
 	}

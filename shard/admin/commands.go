@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/netcore/access/audit"
+	"pegasus/netcore/jsonanswer"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/slowlog"
 	"pegasus/shard/internal/request/session"
@@ -124,7 +124,7 @@ func commandHelp(args []string) string {
 
 // jsonText is how commands that set and get a value answer.
 func jsonText(fields map[string]any) string {
-	b, err := json.MarshalIndent(fields, "", "  ")
+	b, err := jsonanswer.MarshalIndent(fields, "  ")
 	if err != nil {
 		return err.Error()
 	}
@@ -132,7 +132,7 @@ func jsonText(fields map[string]any) string {
 }
 
 func (s *Server) infoText([]string) string {
-	b, err := json.Marshal(map[string]string{
+	b, err := jsonanswer.Marshal(map[string]string{
 		"build_type": s.Build, "git_SHA": s.Commit, "start_time": s.Started.Format("2006-01-02 15:04:05"), "version": s.Version,
 	})
 	if err != nil {
@@ -324,7 +324,7 @@ func (s *Server) queryCompact(home Loop, c *session.Call, args []string) {
 		if h.Took > 0 {
 			took = strconv.FormatInt(h.Took, 10)
 		}
-		text, err := json.Marshal(struct {
+		text, err := jsonanswer.Marshal(struct {
 			Finished string `json:"last_finish"`
 			Took     string `json:"last_used_ms"`
 			Enqueued string `json:"recent_enqueue_at"`

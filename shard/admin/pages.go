@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/jsonanswer"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/meter"
@@ -161,7 +161,7 @@ func (s *Server) metricsPage(req *httpfront.Request, _ url.Values) httpfront.Res
 }
 
 func jsonPage(v any) httpfront.Response {
-	body, err := json.Marshal(v)
+	body, err := jsonanswer.Marshal(v)
 	if err != nil {
 		return httpfront.Text(500, err.Error())
 	}

@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"encoding/json"
 	"regexp"
 	"strings"
 	"time"
 
 	"slices"
 
+	"pegasus/netcore/jsonanswer"
 	"pegasus/shard/internal/observability/monitor"
 	"pegasus/shard/internal/request/session"
 )
@@ -80,7 +80,7 @@ func perfCounters(matcher perfMatcher) func(*Server, Loop, *session.Call, []stri
 			if match != nil {
 				answer.Counters = slices.DeleteFunc(s.Collector.PerfCounters(), func(p monitor.PerfCounter) bool { return !match(p.Name) })
 			}
-			text, err := json.Marshal(&answer)
+			text, err := jsonanswer.Marshal(&answer)
 			if err != nil {
 				text = []byte(err.Error())
 			}

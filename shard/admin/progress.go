@@ -1,8 +1,7 @@
 package admin
 
 import (
-	"encoding/json"
-
+	"pegasus/netcore/jsonanswer"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/monitor"
 	"pegasus/shard/internal/request/session"
@@ -53,7 +52,7 @@ func (s *Server) queryProgress(home Loop, c *session.Call, args []string) {
 		}
 	}
 	s.eachReplica(home, c, args, func(r Replica) string {
-		text, err := json.MarshalIndent(all[r.Info().PID], "", "  ")
+		text, err := jsonanswer.MarshalIndent(all[r.Info().PID], "  ")
 		if err != nil {
 			return err.Error()
 		}

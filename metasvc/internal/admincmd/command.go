@@ -1,7 +1,6 @@
 package admincmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/monitor"
 	"pegasus/metasvc/internal/server"
+	"pegasus/netcore/jsonanswer"
 	"pegasus/netcore/proto"
 )
 
@@ -157,7 +157,7 @@ func (s *Commands) cmdVersion(_ []string, reply func(string)) {
 func (s *Commands) cmdConfig(_ []string, reply func(string)) { reply(s.Options.Config) }
 
 func (s *Commands) cmdInfo(_ []string, reply func(string)) {
-	b, _ := json.Marshal(map[string]string{
+	b, _ := jsonanswer.Marshal(map[string]string{
 		"version": s.Options.Version, "git_SHA": s.Options.Commit, "build_type": "Release",
 		"start_time": s.Started.Format(time.DateTime),
 	})

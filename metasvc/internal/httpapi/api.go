@@ -6,14 +6,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/bytedance/sonic"
-
 	"pegasus/metasvc/console"
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/monitor"
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/access"
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/jsonanswer"
 	"pegasus/netcore/proto"
 )
 
@@ -196,7 +195,7 @@ func (s *API) toLeader(req *httpfront.Request) httpfront.Response {
 }
 
 func apiAnswer(v any) httpfront.Response {
-	body, err := sonic.ConfigStd.Marshal(v)
+	body, err := jsonanswer.Marshal(v)
 	if err != nil {
 		return httpfront.Text(500, err.Error())
 	}

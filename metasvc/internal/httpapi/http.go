@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/jsonanswer"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 )
@@ -187,7 +187,7 @@ func badRequest(text string) httpfront.Response {
 }
 
 func jsonPage(v any) httpfront.Response {
-	body, err := json.Marshal(v)
+	body, err := jsonanswer.Marshal(v)
 	if err != nil {
 		return httpfront.Response{Status: 500, Body: []byte(err.Error())}
 	}

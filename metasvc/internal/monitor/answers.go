@@ -5,11 +5,10 @@ import (
 	"hash/maphash"
 	"time"
 
-	"github.com/bytedance/sonic"
-
 	"pegasus/metasvc/console"
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/jsonanswer"
 )
 
 // Answers of the API are made once for all who look, and not at all for those who have them already: an answer names itself by a
@@ -61,7 +60,7 @@ func (w *Watcher) Make(name string, look func(*server.Survey) (any, bool)) (a *a
 	if !ok {
 		return nil, false, nil
 	}
-	body, err := sonic.ConfigStd.Marshal(v)
+	body, err := jsonanswer.Marshal(v)
 	if err != nil {
 		return nil, false, err
 	}
@@ -81,7 +80,7 @@ func (a *answer) Page(etag string, now int64, more *console.News) httpfront.Resp
 	if etag == a.etag && (more == nil || len(more.Events) == 0) {
 		return httpfront.Response{Status: 204}
 	}
-	head, err := sonic.ConfigStd.Marshal(console.Head{Etag: a.etag, Now: now, News: more})
+	head, err := jsonanswer.Marshal(console.Head{Etag: a.etag, Now: now, News: more})
 	if err != nil {
 		return httpfront.Text(500, err.Error())
 	}

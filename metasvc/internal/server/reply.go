@@ -1,9 +1,9 @@
 package server
 
 import (
-	"encoding/json"
 	"fmt"
-	"strings"
+
+	"pegasus/netcore/jsonanswer"
 )
 
 func Failure(format string, args ...any) string {
@@ -12,12 +12,9 @@ func Failure(format string, args ...any) string {
 
 // Pretty is how Apache Pegasus prints the answers of commands: keys in order, two blanks.
 func Pretty(v any) string {
-	var b strings.Builder
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	e.SetIndent("", "  ")
-	if err := e.Encode(v); err != nil {
+	text, err := jsonanswer.MarshalForTerminal(v, "  ")
+	if err != nil {
 		return fmt.Sprintf("{\n  \"error\": %q\n}", err)
 	}
-	return strings.TrimSuffix(b.String(), "\n")
+	return string(text)
 }

@@ -10,7 +10,6 @@
 package debugport
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -25,6 +24,8 @@ import (
 	"time"
 
 	"github.com/felixge/fgprof"
+
+	"pegasus/netcore/jsonanswer"
 )
 
 // Counters are numbers of the daemon by name.
@@ -148,5 +149,6 @@ func writeCounters(w http.ResponseWriter, own Counters) {
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(out) // the client sees a short answer
+	text, _ := jsonanswer.Marshal(out) // numbers always encode
+	_, _ = w.Write(append(text, '\n')) // the client sees a short answer
 }

@@ -5,12 +5,13 @@ package diagnose
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"runtime/pprof"
 	"sync"
 	"time"
+
+	"pegasus/netcore/jsonanswer"
 )
 
 // The remote command that both kinds of server offer. It is not an HTTP page, because clients send
@@ -34,7 +35,7 @@ func Answer(args []string, metrics func() []byte) string {
 
 // Failure returns the answer for an error.
 func Failure(err error) string {
-	text, _ := json.Marshal(map[string]string{"error": err.Error()}) // strings always encode
+	text, _ := jsonanswer.Marshal(map[string]string{"error": err.Error()}) // strings always encode
 	return string(text)
 }
 

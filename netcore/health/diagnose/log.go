@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"pegasus/netcore/health/redact"
+	"pegasus/netcore/jsonanswer"
 )
 
 const (
@@ -142,7 +142,7 @@ func (h *history) lines() (out []byte) {
 	h.mu.Unlock()
 	slices.SortFunc(all, func(a, b line) int { return cmp.Compare(a.seq, b.seq) })
 	for _, l := range all {
-		if text, err := json.Marshal(l.redacted()); err == nil { // only a time beyond the year 9999 fails
+		if text, err := jsonanswer.Marshal(l.redacted()); err == nil { // only a time beyond the year 9999 fails
 			out = append(append(out, text...), '\n')
 		}
 	}

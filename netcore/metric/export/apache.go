@@ -5,9 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/bytedance/sonic"
-
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/jsonanswer"
 )
 
 // The /metrics of Apache Pegasus: entities with their metrics, chosen by the parameters of the query (spec tools 4, and the
@@ -113,7 +112,7 @@ func Query(req *httpfront.Request, p Process, entities func(wanted func(typ stri
 }
 
 func jsonResponse(status int, v any) httpfront.Response {
-	body, err := sonic.ConfigStd.MarshalIndent(v, "", "    ")
+	body, err := jsonanswer.MarshalIndent(v, "    ")
 	if err != nil {
 		return httpfront.Response{Status: 500, Body: []byte(err.Error())}
 	}
