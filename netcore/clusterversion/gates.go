@@ -107,8 +107,8 @@ const (
 	// StagedKeys gates the atomic replacement of whole Redis keys by `copy_data` and imports, and
 	// exact copies of records, as by `import` of a change feed. Without it, clients see a key of more
 	// than 1,000 elements or 256 KiB grow, `--no_overwrite` may overwrite a key that a client creates
-	// meanwhile, and a string that is copied between tables without a layout hides a collection of its
-	// name.
+	// meanwhile, and a string that is copied between tables with the layout `none` hides a
+	// collection of its name.
 	StagedKeys = v6
 	// CheckedNativeWrites gates the checks of native writes against Redis keys.
 	CheckedNativeWrites = v6
