@@ -35,7 +35,7 @@ var dataCommands = []Command{
 	{Name: "substr", Arity: 4, Cost: PerElement, Except: readsString, Keys: one, Group: "strings", run: getrange},
 	{Name: "setrange", Arity: 4, Cost: Constant, Write: true, Keys: one, writeOnly: true, Group: "strings", run: setrange},
 	// The INCR family neither takes nor makes a value with coordinates.
-	{Name: "incr", Arity: 2, Cost: Constant, Write: true, Keys: one, Points: PointUnaffected, Group: "strings", run: incr, Plain: true, Note: "without a layout, reads numbers as incr of Pegasus does, so that 010 is 8"},
+	{Name: "incr", Arity: 2, Cost: Constant, Write: true, Keys: one, Points: PointUnaffected, Group: "strings", run: incr, Plain: true, Note: "with the layout none, reads numbers as incr of Pegasus does, so that 010 is 8"},
 	{Name: "decr", Arity: 2, Cost: Constant, Write: true, Keys: one, Points: PointUnaffected, Group: "strings", run: decr, Plain: true, Note: "as incr"},
 	{Name: "incrby", Arity: 3, Cost: Constant, Write: true, Keys: one, Points: PointUnaffected, Group: "strings", run: incrby, Plain: true, Note: "as incr"},
 	{Name: "decrby", Arity: 3, Cost: Constant, Write: true, Keys: one, Points: PointUnaffected, Group: "strings", run: decrby, Plain: true, Note: "as incr"},

@@ -202,7 +202,7 @@ func judgeSpread(s *session, name string, base *result, of figure, most float64,
 
 func judgeAgainstNoLayout(s *session, most float64, names ...string) {
 	for _, name := range names {
-		judgeSpread(s, name, s.measured(name, noLayout), serverCPU, most, "CPU without a layout")
+		judgeSpread(s, name, s.measured(name, noLayout), serverCPU, most, "CPU of the layout none")
 	}
 }
 

@@ -276,7 +276,7 @@ var table = []*scenario{
 		},
 	},
 	{
-		name: "spread", about: "Redis commands in the layout spread beside a table without a layout; a verdict for each aim",
+		name: "spread", about: "Redis commands in the layout spread beside the layout none; a verdict for each aim",
 		defaults: "conns=16 depth=16 records=20000 duration=1500ms warmup=300ms", takes: "only",
 		ignores: "ops key-size distribution",
 		stages:  spreadStages, rounds: 3, interleave: true, strict: true, columns: spreadColumns,

@@ -10,7 +10,7 @@ import (
 // The reasons for which a record cannot move to another layout.
 var (
 	ErrNotRedisRecord = errors.New("it belongs to no Redis key")
-	ErrEmptyKeyType   = errors.New("without a layout, the empty key can only be a string")
+	ErrEmptyKeyType   = errors.New("with the layout none, the empty key can only be a string")
 )
 
 // locate returns the Redis key of a record, and its sort key without the prefix that names the key.

@@ -40,7 +40,7 @@ stands for all files in it, and PROVIDER:PATH for what lies at a provider of the
 All files are read before anything is written, so that a mistake in them changes nothing. A file that can be read in
 several ways is refused, with the option that decides. Existing records are replaced.
 
-Redis keys in an export are replaced as wholes. In a table with a Redis layout the hash key is the Redis key, an empty
+Redis keys in an export are replaced as wholes. In a layout other than none, the hash key is the Redis key, an empty
 sort key makes a string, and any other a hash field.`
 
 func ImportCommand(s *cli.Shell) *cobra.Command {

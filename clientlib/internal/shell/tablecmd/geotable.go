@@ -28,7 +28,7 @@ func (r *replacement) refuseGeoTable() error {
 		}
 		for _, pair := range config.Redis.Geo {
 			if slices.Contains(strings.Split(pair, "="), r.table) {
-				return fmt.Errorf("table %s belongs to a geo table, which cannot have a layout: redis.geo of server %s has %q", r.table, address, pair)
+				return fmt.Errorf("table %s belongs to a geo table, which needs the layout none: redis.geo of server %s has %q", r.table, address, pair)
 			}
 		}
 	}
