@@ -30,8 +30,8 @@ func (n *Node) newRedis() *redisport.Port {
 		Home:     &n.home, Metas: n.opts.Metas, Resolver: n.opts.resolver(),
 	}, &redisserver.Server{
 		Routes:  n.routes,
-		Address: n.advertised.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
-		Most: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
+		Address: n.advertised.String(), Tables: o.Tables, AllowFlush: o.Flush, Indexes: o.Indexes, GeoLayout: o.Layout,
+		MaxPendingCommands: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
 		MaxBytes: redisserver.MaxCommand(limits.MaxFrame, limits.MaxWrite), MaxValue: limits.MaxRedisWrite,
 		ClusterVersion: n.cluster.Version, Memory: limits.memory, Limits: limits.Time,
 	})

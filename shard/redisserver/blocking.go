@@ -35,7 +35,7 @@ const (
 func blockPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		b, all := singleAttempt(cmd, queue)
-		if b.keys = all[2:]; !cmd.at.Spread && len(b.keys) > 1 {
+		if b.keys = all[2:]; !cmd.placement.Spread && len(b.keys) > 1 {
 			b.opening = all
 		}
 		b.attempt = func(key []byte) [][]byte { return [][]byte{all[1], key} }
@@ -60,8 +60,8 @@ func blockMove(c *Conn, cmd *command) verdict {
 func blockMultiPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		b, all := singleAttempt(cmd, queue)
-		options := all[2+cmd.at.Keys:]
-		b.keys, b.opening = all[2:2+cmd.at.Keys], all
+		options := all[2+cmd.placement.Keys:]
+		b.keys, b.opening = all[2:2+cmd.placement.Keys], all
 		b.attempt = func(key []byte) [][]byte { return append([][]byte{all[0], []byte("1"), key}, options...) }
 		b.result = func(_, text []byte, waited bool) ([]byte, bool) {
 			if foundNothing(text, waited) {

@@ -9,10 +9,10 @@ import (
 
 // readStreams runs XREAD or XREADGROUP outside a transaction. A primary ignores BLOCK.
 func readStreams(c *Conn, cmd *command) verdict {
-	if !cmd.blocks {
+	if !cmd.mayBlock {
 		return forward(c, cmd)
 	}
-	words, grouped := cloneWords(cmd.words), cmd.write
+	words, grouped := cloneWords(cmd.words), cmd.isWrite
 	millis, keys, _ := redis.StreamWait(words)
 	b := blockingCommand{
 		timeout: time.Duration(min(millis, math.MaxInt64/2/int64(time.Millisecond))) * time.Millisecond,

@@ -101,7 +101,7 @@ func (c *Conn) block(command blockingCommand) verdict {
 		}
 	}
 	b.memory = c.server.Memory.Account(membudget.Requests, c.owner)
-	if size > smallWait && !c.large.starting && !b.memory.Reserve(size) {
+	if size > smallWait && !c.largeCommands.starting && !b.memory.Reserve(size) {
 		return redis.NoMemory
 	}
 	b.answer = c.replyLater()
@@ -141,11 +141,11 @@ func (b *blocked) advance() {
 		next = b.attemptOrTimeOut(now)
 	}
 	if b.reply == nil && !b.trying.sent && b.abandoned(now) {
-		b.reply = []byte(unknownOutcome) // closes the connection in place of a reply
+		b.reply = []byte(unknownOutcomeReply) // closes the connection in place of a reply
 	}
 	if b.reply != nil {
 		if b.trying.attempts.InDoubt() {
-			b.reply = []byte(unknownOutcome)
+			b.reply = []byte(unknownOutcomeReply)
 		}
 		b.leave()
 		b.answer(b.reply)
@@ -187,7 +187,7 @@ func (b *blocked) due(now int64) []int {
 // block and at least for Limits.Failover. It returns when it must be called again.
 func (b *blocked) resolveDoubt(now int64) (next int64) {
 	if b.timeout > 0 && now-b.started >= int64(b.timeout) && now-b.triedAt >= int64(b.conn.server.Limits.Failover) {
-		b.reply = []byte(unknownOutcome)
+		b.reply = []byte(unknownOutcomeReply)
 	} else if now >= b.trying.at {
 		b.try(b.tryingAt)
 	}
@@ -229,11 +229,11 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 
 func (b *blocked) timeoutReply(empty bool) []byte {
 	if b.interrupted {
-		return []byte(unblocked)
+		return []byte(unblockedReply)
 	}
 	if !empty {
 		b.conn.stop()
-		return []byte(timedOut)
+		return []byte(timedOutReply)
 	}
 	w := resp.Writer{V3: b.conn.v3}
 	w.NullArray()
@@ -267,7 +267,7 @@ func (b *blocked) try(i int) {
 func (b *blocked) startOver() bool {
 	a := &b.trying.attempts
 	if a.InDoubt() && b.reply == nil {
-		b.reply = []byte(unknownOutcome)
+		b.reply = []byte(unknownOutcomeReply)
 		b.conn.host.Soon()
 	}
 	a.release()
@@ -314,7 +314,7 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	c := b.conn
 	view := c.db.table.View()
 	if view.Gone != proto.ErrOK && b.reply == nil {
-		b.reply = c.server.missingTable(c.db.table.Name)
+		b.reply = c.server.missingTableReply(c.db.table.Name)
 		c.host.Soon()
 	}
 	r.seen = view.Map
@@ -422,9 +422,9 @@ func (b *blocked) attemptFailed(outcome route.Outcome, code proto.ErrCode) {
 	switch step := b.judge(&b.trying, b.queue != "", outcome, code); {
 	case step == route.Again, b.reply != nil:
 	case step == route.Doubtful:
-		b.reply = []byte(unknownOutcome)
+		b.reply = []byte(unknownOutcomeReply)
 	case code == proto.ErrBusy:
-		b.reply = []byte(overloaded)
+		b.reply = []byte(overloadedReply)
 	default:
 		b.reply = errorText(code)
 	}

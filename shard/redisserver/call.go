@@ -187,7 +187,7 @@ func (l *calls) end(call *Call, result, reply []byte) {
 	c, number, piece := l.conn, call.answer, call.piece
 	answers := call.then == nil && !call.handedOver && !c.closed
 	if call.alone {
-		c.alone--
+		c.exclusiveCommands--
 	}
 	*l.busyWith(call)--
 	if call.then != nil && !c.closed {
@@ -196,7 +196,7 @@ func (l *calls) end(call *Call, result, reply []byte) {
 	}
 	l.remove(call)
 	if answers {
-		c.answered(number, piece, reply)
+		c.fillReply(number, piece, reply)
 	}
 }
 
@@ -224,7 +224,7 @@ func (l *calls) remove(c *Call) {
 	}
 	if c.behind != nil {
 		*c.behind--
-		l.conn.unstall()
+		l.conn.resumeInput()
 	}
 	if len(l.free) < 64 && !c.waits && cap(c.Args) <= maxFreeArgs {
 		l.free = append(l.free, c)
@@ -268,7 +268,7 @@ func (l *calls) start(call *Call) {
 	now := l.conn.host.Now()
 	call.number = l.outage.number(now)
 	*l.busyWith(call)++
-	if size := len(call.Args); size > smallArgs && !l.conn.closed && !l.conn.large.starting {
+	if size := len(call.Args); size > smallArgs && !l.conn.closed && !l.conn.largeCommands.starting {
 		if call.reserved, call.overdrawn = size, !l.memory.Reserve(size); call.overdrawn {
 			l.memory.Force(size)
 		}
@@ -303,7 +303,7 @@ func (c *Call) describe() flight {
 func (l *calls) startAlone(call *Call) {
 	if !call.alone {
 		call.alone = true
-		l.conn.alone++
+		l.conn.exclusiveCommands++
 	}
 	l.start(call)
 }
@@ -315,7 +315,7 @@ func (l *calls) send(call *Call) {
 	case l.conn.closed:
 		l.end(call, nil, nil)
 		return
-	case l.conn.replies.drops(call.answer), !l.conn.maySend(call, now):
+	case l.conn.replies.willDrop(call.answer), !l.conn.maySend(call, now):
 		l.finish(call, call.unexecuted())
 		return
 	}
@@ -327,7 +327,7 @@ func (l *calls) send(call *Call) {
 	call.seen = view.Map
 	switch {
 	case view.Gone != proto.ErrOK:
-		l.finish(call, l.conn.server.missingTable(call.table.Name))
+		l.finish(call, l.conn.server.missingTableReply(call.table.Name))
 		return
 	case view.Map == nil:
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)
@@ -501,7 +501,7 @@ func (c *Conn) prepare(in *scope, number uint64, piece int, write bool, hash []b
 // encode completes a request for the scope of its command, and appends it to args.
 func (c *Conn) encode(in *scope, args, hash []byte, req *proto.RedisRequest) []byte {
 	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.cache.identity(in)
-	if staged := c.large.staging.encode(req); staged != nil {
+	if staged := c.largeCommands.staging.encode(req); staged != nil {
 		return staged
 	}
 	return req.AppendArgs(args)

@@ -86,10 +86,10 @@ func newCatalogHost(t *testing.T, layout string) *catalogHost {
 	h.hub.Loop, h.tables = hubLoop{base}, map[string]*catalogTable{}
 	server := &Server{
 		Limits: timelimit.Default(), Routes: routes.NewDriven(catalogDriver{h}), Address: "server:1",
-		Tables: []string{"t", "u"}, Indexes: map[string]string{"points": "index"}, Layout: geoindex.Default,
-		Flush: true, Most: 1000, MaxBytes: 1 << 20,
+		Tables: []string{"t", "u"}, Indexes: map[string]string{"points": "index"}, GeoLayout: geoindex.Default,
+		AllowFlush: true, MaxPendingCommands: 1000, MaxBytes: 1 << 20,
 	}
-	server.scripts.clock = h.Now
+	server.scriptCache.clock = h.Now
 	announce(server)
 	h.conn = New(server, h, 1, 1)
 	h.setLayout("t", layout)
@@ -191,7 +191,7 @@ func (h *catalogHost) pass(d time.Duration) {
 // settle waits until all commands have ended, and returns their replies with spaces for line ends.
 func (h *catalogHost) settle() (replies []string) {
 	h.t.Helper()
-	for end := h.now + int64(time.Minute); len(h.input) > 0 || !h.conn.replies.idle() || h.conn.alone > 0; {
+	for end := h.now + int64(time.Minute); len(h.input) > 0 || !h.conn.replies.isEmpty() || h.conn.exclusiveCommands > 0; {
 		h.pass(time.Millisecond)
 		if h.now > end || h.closed != nil {
 			h.t.Fatalf("no end after the replies %.200q; closed with %v", h.out, h.closed)
@@ -220,8 +220,8 @@ func (h *catalogHost) expectAtRest() {
 		h.t.Errorf("calls are still counted: %+v", *l)
 	}
 	q := &c.queue
-	if !c.closed && (len(l.crossings) > 0 || c.alone != 0 || c.watching != 0 || q.sent || q.bytes != 0) {
-		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossings, c.alone, c.watching, *q)
+	if !c.closed && (len(l.crossings) > 0 || c.exclusiveCommands != 0 || c.watching != 0 || q.sent || q.bytes != 0) {
+		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossings, c.exclusiveCommands, c.watching, *q)
 	}
 	for g, s := range h.ids.streams {
 		if !s.Idle() {

@@ -85,20 +85,20 @@ func (l *clients) each(visit func(*clientState)) (accepted, commands uint64) {
 	return accepted, commands
 }
 
-// publish updates the state that other connections see.
-func (c *Conn) publish() {
+// publishState updates the state that other connections see.
+func (c *Conn) publishState() {
 	queued := -1
 	if c.transaction != nil {
 		queued = c.transaction.count + len(c.transaction.local)
 	}
-	c.followTenant()
+	c.updateMemoryOwner()
 	now, user := time.Since(processStart), c.host.User()
-	c.shown.mu.Lock()
-	defer c.shown.mu.Unlock()
-	s := &c.shown.state
+	c.published.mu.Lock()
+	defer c.published.mu.Unlock()
+	s := &c.published.state
 	s.name, s.user, s.libName, s.libVersion = c.name, user, c.lib.name, c.lib.version
 	s.channels, s.patterns, s.shards = c.subscribed.counts()
-	s.command, s.commands, s.active = c.latest, c.commands, now
+	s.command, s.commands, s.active = c.lastCommandName, c.commandCount, now
 	s.db, s.queued, s.v3, s.blocked = c.db.number, queued, c.v3, c.blocked != nil
 	s.monitor = c.monitor != nil
 	s.tracking, s.redirection = c.cache.flags(), c.cache.redirectionID()
@@ -148,7 +148,7 @@ func (c *Conn) userName() string { return cmp.Or(c.host.User(), defaultUser) }
 type inspected struct{ conn *Conn }
 
 func (i inspected) State() inspect.ClientState {
-	s := &i.conn.shown.state
+	s := &i.conn.published.state
 	return inspect.ClientState{
 		Address: s.address, LocalAddress: s.local, User: s.user, Opened: processStart.Add(s.opened),
 		Subscribed: s.subscribed(), Blocked: s.blocked, Tracking: i.conn.cache.on(),
@@ -157,7 +157,7 @@ func (i inspected) State() inspect.ClientState {
 
 func (i inspected) Describe() string {
 	var text strings.Builder
-	i.conn.shown.state.describe(&text, time.Since(processStart))
+	i.conn.published.state.describe(&text, time.Since(processStart))
 	return text.String()
 }
 
@@ -174,7 +174,7 @@ func startClient(c *Conn, cmd *command) verdict {
 		return unblockClient(c, cmd)
 	case isSubcommand(cmd.words, "reply"):
 		return setReplyMode(c, cmd)
-	case aboutTracking(cmd.words) && !cmd.queued:
+	case aboutTracking(cmd.words) && !cmd.inTransaction:
 		return runTracking(c, cmd)
 	}
 	return respondNow(c, cmd)
@@ -186,7 +186,7 @@ func listClients(c *Conn, cmd *command) verdict {
 	if problem != proceed {
 		var w resp.Writer // as in Redis, it does not abort a transaction
 		w.Error(string(problem))
-		c.sayText(c.transaction.hold(w.B))
+		c.replyEncoded(c.transaction.hold(w.B))
 		return proceed
 	}
 	if c.inquiryWaits(cmd) {

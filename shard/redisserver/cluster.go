@@ -35,25 +35,25 @@ func (n Node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 // routingTimeout is how long a command waits for a newer routing table.
 const routingTimeout = time.Second
 
-// await retries the current command soon, unless it has already waited for patience.
-func (c *Conn) await(patience time.Duration) (waits bool) {
-	if c.asking == 0 {
-		c.asking = max(c.host.Now(), 1)
+// awaitMetadata retries the current command soon, unless it has already waited for patience.
+func (c *Conn) awaitMetadata(patience time.Duration) (waits bool) {
+	if c.metadataWaitStart == 0 {
+		c.metadataWaitStart = max(c.host.Now(), 1)
 	}
-	if c.host.Now()-c.asking >= int64(patience) {
+	if c.host.Now()-c.metadataWaitStart >= int64(patience) {
 		return false
 	}
 	c.host.After(againPause, func() {
 		if !c.closed {
-			c.unstall()
+			c.resumeInput()
 		}
 	})
 	return true
 }
 
-// recent returns false while the current command has to wait for a newer routing table.
-func (c *Conn) recent(view *routes.View) bool {
-	return c.db.table.Recent(view) || !c.await(routingTimeout)
+// routesAreUsable returns false while the current command has to wait for a newer routing table.
+func (c *Conn) routesAreUsable(view *routes.View) bool {
+	return c.db.table.Recent(view) || !c.awaitMetadata(routingTimeout)
 }
 
 // redirect refuses a command with MOVED if another server is the primary for a key's slot. If the
@@ -67,7 +67,7 @@ func (c *Conn) redirect(key []byte) verdict {
 	if primary == "" || primary == c.server.Address {
 		return proceed
 	}
-	if !c.recent(view) {
+	if !c.routesAreUsable(view) {
 		return postpone
 	}
 	directory := c.server.Directory.Load()
@@ -96,24 +96,24 @@ func nodeOf(m *sentinel.Member, bySlot bool) Node {
 	return Node{ID: sentinel.RunID(m.Node), Host: m.Host, Port: m.Port}
 }
 
-// lists reports whether whole-table commands on this server cover a partition. Redis Cluster
+// coversPartition reports whether whole-table commands on this server cover a partition. Redis Cluster
 // clients ask each server for its share.
-func (s *Server) lists(t *routes.Table, m *route.Map, part int32) bool {
+func (s *Server) coversPartition(t *routes.Table, m *route.Map, part int32) bool {
 	if !m.RedisSlots || !s.reachesClusterClients(t) {
 		return true
 	}
 	directory := s.Directory.Load()
-	return s.shareOf(directory, m, part) == directory.Self
+	return s.announcedOwner(directory, m, part) == directory.Self
 }
 
 // reachesClusterClients reports whether clients in cluster mode, which have no SELECT, use a table.
 // Another table must not claim to be a cluster: its client would reconnect and write to the first.
 func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == s.Tables[0] }
 
-// shareOf returns the server announced for a partition of a slot-layout table. Clients refuse to
+// announcedOwner returns the server announced for a partition of a slot-layout table. Clients refuse to
 // work while a slot has no owner, so this server stands in for a missing primary. For a primary
 // without a Redis port, all servers name the same stand-in, so that its keys are listed once.
-func (s *Server) shareOf(directory *sentinel.Directory, m *route.Map, part int32) *sentinel.Member {
+func (s *Server) announcedOwner(directory *sentinel.Directory, m *route.Map, part int32) *sentinel.Member {
 	primary := cmp.Or(m.Entries[part].Primary, s.Address)
 	return cmp.Or(s.memberAt(directory, primary), directory.Live[0])
 }
@@ -128,7 +128,7 @@ type share struct {
 // nodes returns the owner, followed by its replicas.
 func (s *share) nodes() []Node { return append([]Node{s.Node}, s.replicas...) }
 
-func (d *database) shares() (all []share) {
+func (d *database) slotOwners() (all []share) {
 	m, directory := d.table.View().Map, d.server.Directory.Load()
 	if m == nil || !m.RedisSlots {
 		var nodes []Node
@@ -139,7 +139,7 @@ func (d *database) shares() (all []share) {
 	}
 	owners := make([]*sentinel.Member, len(m.Entries))
 	for part := range owners {
-		owners[part] = d.server.shareOf(directory, m, int32(part))
+		owners[part] = d.server.announcedOwner(directory, m, int32(part))
 	}
 	all = []share{{Node: nodeOf(directory.Self, true)}}
 	at := map[*sentinel.Member]int{directory.Self: 0}
@@ -159,26 +159,26 @@ func (d *database) shares() (all []share) {
 	return all
 }
 
-// self returns this server's ID in the announced topology.
-func (d *database) self() string { return nodeOf(d.server.Directory.Load().Self, d.layout.BySlot).ID }
+// selfID returns this server's ID in the announced topology.
+func (d *database) selfID() string { return nodeOf(d.server.Directory.Load().Self, d.layout.BySlot).ID }
 
 func cluster(c *Conn, words [][]byte, w *resp.Writer) {
 	switch sub := strings.ToUpper(string(words[1])); {
-	case c.db.standalone():
+	case c.db.isStandalone():
 		w.Error("ERR This instance has cluster support disabled")
 	case sub == "SLOTS":
-		tellSlots(c.db.shares(), w)
+		tellSlots(c.db.slotOwners(), w)
 	case sub == "SHARDS":
-		tellShards(c.db.shares(), w)
+		tellShards(c.db.slotOwners(), w)
 	case sub == "NODES":
-		tellNodes(c.db.shares(), c.db.self(), w)
+		tellNodes(c.db.slotOwners(), c.db.selfID(), w)
 	case sub == "INFO":
-		shares := c.db.shares()
+		shares := c.db.slotOwners()
 		size, known := strconv.Itoa(len(shares)), strconv.Itoa(len(shares)+len(shares[0].replicas))
 		w.Verbatim("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16384\r\ncluster_slots_pfail:0\r\n" +
 			"cluster_slots_fail:0\r\ncluster_known_nodes:" + known + "\r\ncluster_size:" + size + "\r\n")
 	case sub == "MYID":
-		w.Text(c.db.self())
+		w.Text(c.db.selfID())
 	case sub == "KEYSLOT" && len(words) == 3:
 		w.Int(int64(keystore.Slot(words[2])))
 	default:

@@ -47,7 +47,7 @@ func TestClusterClientsSeeOneOwnerOfAnOrdinaryTable(t *testing.T) {
 func newSlotHost(t *testing.T, peers ...proto.PeerNode) *fakeHost {
 	h := newFakeHost(t, 1)
 	life, end := context.WithCancel(context.Background())
-	s := &Server{Limits: h.conn.server.Limits, Tables: []string{"t"}, Most: 1000, MaxBytes: 1 << 20, Address: "n:2"}
+	s := &Server{Limits: h.conn.server.Limits, Tables: []string{"t"}, MaxPendingCommands: 1000, MaxBytes: 1 << 20, Address: "n:2"}
 	s.Routes = routes.New(life, func(context.Context, string) (*proto.QueryCfgResponse, error) {
 		resp := &proto.QueryCfgResponse{AppID: 1, PartitionCount: fakeParts, RedisSlots: true}
 		for i := range int32(fakeParts) {
@@ -87,7 +87,7 @@ func TestOneServerListsThePartitionsOfAPrimaryWithoutRedisPort(t *testing.T) {
 	for host, want := range map[string][]int32{"first": {1}, "": {0, 1, 3}} {
 		db := &newSlotHost(t, peer(1, host, 1), peer(3, "third", 3), peer(4, "", 0)).conn.db
 		m := db.table.View().Map
-		got := slices.DeleteFunc(m.Serving(), func(part int32) bool { return !db.server.lists(db.table, m, part) })
+		got := slices.DeleteFunc(m.Serving(), func(part int32) bool { return !db.server.coversPartition(db.table, m, part) })
 		if !slices.Equal(got, want) {
 			t.Errorf("with the first server at %q, this one lists %v, want %v", host, got, want)
 		}

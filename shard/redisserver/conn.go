@@ -77,12 +77,12 @@ type Server struct {
 	Tables  []string
 	Catalog *databases.Catalog
 	// Indexes maps each geo table to its index table. Layout applies to all indexes.
-	Indexes map[string]string
-	Layout  geoindex.Layout
-	// Flush allows FLUSHDB and FLUSHALL.
-	Flush bool
-	// Most limits the pending commands of a connection.
-	Most int
+	Indexes   map[string]string
+	GeoLayout geoindex.Layout
+	// AllowFlush allows FLUSHDB and FLUSHALL.
+	AllowFlush bool
+	// MaxPendingCommands limits the pending commands of a connection.
+	MaxPendingCommands int
 	// MaxBytes bounds a command or a transaction, and MaxValue a word of a write; 0: only MaxBytes.
 	MaxBytes, MaxValue int
 	// Memory is the server's budget; nil means no limit.
@@ -107,7 +107,7 @@ type Server struct {
 	keyCursors, elementCursors keystore.Cursors
 	keyCounts                  keyCounts
 	clients                    clients
-	scripts                    scriptCache
+	scriptCache                scriptCache
 	syncModes                  syncModes
 }
 
@@ -122,22 +122,22 @@ type Conn struct {
 	v3     bool
 	db     database
 
-	parser  resp.Parser
-	current command
-	alone   int   // running commands that exclude all others
-	stalled bool  // the next command waits for earlier ones
-	backlog bool  // Data has left commands in the input
-	asking  int64 // since when the next command waits for routing information; 0: not waiting
-	ending  error
-	closed  bool
+	parser            resp.Parser
+	current           command
+	exclusiveCommands int   // running commands that exclude all others
+	inputPaused       bool  // the next command waits for earlier ones
+	hasBacklog        bool  // Data has left commands in the input
+	metadataWaitStart int64 // since when the next command waits for routing information; 0: not waiting
+	closeReason       error
+	closed            bool
 
-	departure   departure
-	replyMode   replyMode
-	skipAt      uint64 // the command whose reply skipNextReply drops
-	application bool   // it has sent HELLO, CLIENT SETINFO or a data command
+	departure     departure
+	replyMode     replyMode
+	commandToSkip uint64 // the command whose reply skipNextReply drops
+	isApplication bool   // it has sent HELLO, CLIENT SETINFO or a data command
 
-	undecided bool // the next reply waits for the rest of its pipeline
-	deciding  bool // the timer that ends this wait is set
+	timeoutReplyDeferred bool // the next reply waits for the rest of its pipeline
+	pipelineTimerSet     bool // the timer that ends this wait is set
 
 	replies replyQueue
 	writer  resp.Writer // saves an allocation in say
@@ -147,8 +147,8 @@ type Conn struct {
 	tags    tagSet // of the current command, in the spread layout
 	queue   writeQueue
 	// guardedEnd is the number of the first reply after the writes that a deletion must follow.
-	guardedEnd uint64
-	large      largeCommands
+	guardedEnd    uint64
+	largeCommands largeCommands
 
 	transaction *transaction
 	watched     []*watch
@@ -163,48 +163,48 @@ type Conn struct {
 	scripts     scriptFinder
 	points      points
 
-	askedSentinel *sentinel.View // the view behind the latest reply to SENTINEL, if any
-	sentinelPort  bool           // the connection is one of the Sentinel listener
+	lastSentinelView *sentinel.View // the view behind the latest reply to SENTINEL, if any
+	onSentinelPort   bool           // the connection is one of the Sentinel listener
 
-	tally    tally
-	shown    published
-	commands uint64 // executed so far
-	latest   string // name of the latest command
+	stats           statsRecorder
+	published       published
+	commandCount    uint64 // executed so far
+	lastCommandName string // name of the latest command
 }
 
 // New makes a connection. id is unique in the cluster.
 func New(s *Server, h Host, id int64, seed uint64) *Conn {
-	c := &Conn{server: s, host: h, owner: h.Owner(), id: id, db: database{server: s}, tally: tally{Loop: h.Inspection()}}
-	c.replies = replyQueue{host: h, tally: &c.tally}
+	c := &Conn{server: s, host: h, owner: h.Owner(), id: id, db: database{server: s}, stats: statsRecorder{Loop: h.Inspection()}}
+	c.replies = replyQueue{host: h, stats: &c.stats}
 	c.room.Reservation = h.Reservation()
 	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
 	c.calls.memory = s.Memory.Account(membudget.Requests, c.owner)
-	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts, in: &c.db.scope}, points{conn: c}
+	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scriptCache, in: &c.db.scope}, points{conn: c}
 	c.txMemory = s.Memory.Claim(membudget.Transactions, c.owner)
-	c.large = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests, c.owner)}
-	s.scripts.use(s.Memory)
-	c.db.use(0, s.Tables[0])
-	c.followTenant()
+	c.largeCommands = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests, c.owner)}
+	s.scriptCache.use(s.Memory)
+	c.db.switchTo(0, s.Tables[0])
+	c.updateMemoryOwner()
 	now := time.Since(processStart)
-	c.shown.state = clientState{conn: c, id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1, redirection: -1}
-	s.clients.add(&c.shown)
-	c.tally.Open(id, inspected{c})
+	c.published.state = clientState{conn: c, id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1, redirection: -1}
+	s.clients.add(&c.published)
+	c.stats.Open(id, inspected{c})
 	return c
 }
 
 // Closed is called when the connection has ended. The outcome of its writes in flight is unknown.
 func (c *Conn) Closed() {
-	c.closed, c.stalled = true, false
+	c.closed, c.inputPaused = true, false
 	c.points.stop()
 	c.calls.close()
-	c.large.clear()
+	c.largeCommands.clear()
 	c.room.Release()
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()
 	c.cache.close()
-	c.server.clients.remove(&c.shown, c.commands)
-	c.tally.Close(c.id)
+	c.server.clients.remove(&c.published, c.commandCount)
+	c.stats.Close(c.id)
 }
 
 // Resume continues the commands that need another request.
@@ -215,28 +215,28 @@ func (c *Conn) Resume() {
 	c.blocked.advance()
 }
 
-// stall stops the input until a command has been answered.
-func (c *Conn) stall() {
-	c.stalled = true
+// pauseInput stops the input until a command has been answered.
+func (c *Conn) pauseInput() {
+	c.inputPaused = true
 	c.host.Hold()
 }
 
-// unstall lets the input continue.
-func (c *Conn) unstall() {
-	if c.stalled {
-		c.stalled = false
+// resumeInput lets the input continue.
+func (c *Conn) resumeInput() {
+	if c.inputPaused {
+		c.inputPaused = false
 		c.host.Release()
 	}
 }
 
-// end closes the connection once all replies are sent.
-func (c *Conn) end(why error) {
-	c.ending = why
+// closeAfterReplies closes the connection once all replies are sent.
+func (c *Conn) closeAfterReplies(why error) {
+	c.closeReason = why
 	c.flushReplies()
 }
 
-// say answers a command at once.
-func (c *Conn) say(with func(*resp.Writer)) {
+// replyWith answers a command at once.
+func (c *Conn) replyWith(with func(*resp.Writer)) {
 	w := &c.writer
 	before := c.replies.buffer()
 	*w = c.newReply(before)
@@ -248,88 +248,88 @@ func (c *Conn) say(with func(*resp.Writer)) {
 	w.B = nil
 }
 
-func (c *Conn) sayText(text []byte) {
-	if string(text) != timedOut && string(text) != unknownOutcome && !largebuf.Is(text) {
+func (c *Conn) replyEncoded(text []byte) {
+	if string(text) != timedOutReply && string(text) != unknownOutcomeReply && !largebuf.Is(text) {
 		buffer := c.replies.buffer()
 		c.addReady(append(buffer, text...), len(buffer))
 		return
 	}
-	c.answered(c.replies.reserve(), 0, text) // the queue turns it into a signal, or sends it without a copy
+	c.fillReply(c.replies.reserve(), 0, text) // the queue turns it into a signal, or sends it without a copy
 }
 
 // addReady sends or queues the reply that begins at an offset of replyQueue.buffer.
 func (c *Conn) addReady(buffer []byte, start int) {
-	if c.replies.idle() {
-		c.tally.sent(c.replies.first, buffer[start:])
+	if c.replies.isEmpty() {
+		c.stats.countReply(c.replies.headNumber, buffer[start:])
 	}
-	if !c.replies.mutes {
+	if !c.replies.currentIsMuted {
 		c.replies.addReady(buffer)
 	}
-	c.settleReply()
+	c.releaseReplyRoom()
 }
 
-func (c *Conn) fail(text string) {
-	if text == timedOut[1:len(timedOut)-2] {
-		c.sayText([]byte(timedOut))
+func (c *Conn) replyWithError(text string) {
+	if text == timedOutReply[1:len(timedOutReply)-2] {
+		c.replyEncoded([]byte(timedOutReply))
 		return
 	}
-	c.say(func(w *resp.Writer) { w.Error(text) })
+	c.replyWith(func(w *resp.Writer) { w.Error(text) })
 }
 
 // replyLater returns the function that answers the current command. The connection processes no
 // other command until it is called.
 func (c *Conn) replyLater() func(text []byte) {
 	number := c.replies.reserve()
-	c.alone++
+	c.exclusiveCommands++
 	return func(text []byte) {
 		if !c.closed {
-			c.alone--
-			c.publish()
-			c.answered(number, 0, text)
+			c.exclusiveCommands--
+			c.publishState()
+			c.fillReply(number, 0, text)
 		}
 	}
 }
 
-// answered takes the reply to a part of a command.
-func (c *Conn) answered(number uint64, part int, text []byte) {
+// fillReply takes the reply to a part of a command.
+func (c *Conn) fillReply(number uint64, part int, text []byte) {
 	if c.cache != nil && c.cache.delays(number, text) {
 		return
 	}
 	c.wide.partAnswered(number, text)
 	c.replies.fill(number, part, text, c.v3)
-	if c.replies.cut {
-		c.ending = ErrUnknownOutcome
+	if c.replies.isTruncated {
+		c.closeReason = ErrUnknownOutcome
 	}
 	c.flushReplies()
 }
 
 // flushReplies sends the replies that are ready, and has a postponed command served again.
 func (c *Conn) flushReplies() {
-	c.replies.pipeline.bySlot = c.db.redirects()
-	if c.undecided = c.replies.flush(); c.undecided && !c.deciding {
-		c.deciding = true
-		c.host.After(pipelinePatience, c.decide)
+	c.replies.pipeline.redirectsBySlot = c.db.redirectsBySlot()
+	if c.timeoutReplyDeferred = c.replies.flush(); c.timeoutReplyDeferred && !c.pipelineTimerSet {
+		c.pipelineTimerSet = true
+		c.host.After(maxPipelineWait, c.endPipelineWait)
 	}
-	c.tally.flushed(&c.replies)
+	c.stats.countLatencies(&c.replies)
 	if c.cache != nil {
 		c.cache.release()
 	}
-	if c.ending != nil && c.replies.exhausted() {
-		c.host.Close(c.ending)
+	if c.closeReason != nil && c.replies.isDrained() {
+		c.host.Close(c.closeReason)
 	}
 	if c.queueIsDue() {
 		c.host.Soon()
 	}
-	c.large.release()
-	c.settleReply()
-	c.unstall()
+	c.largeCommands.release()
+	c.releaseReplyRoom()
+	c.resumeInput()
 }
 
-// decide ends the wait of a timeout for the rest of its pipeline.
-func (c *Conn) decide() {
-	c.deciding = false
-	if c.undecided && !c.closed {
-		c.replies.pipeline.overdue = true
+// endPipelineWait ends the wait of a timeout for the rest of its pipeline.
+func (c *Conn) endPipelineWait() {
+	c.pipelineTimerSet = false
+	if c.timeoutReplyDeferred && !c.closed {
+		c.replies.pipeline.waitExpired = true
 		c.flushReplies()
 	}
 }

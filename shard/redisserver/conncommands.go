@@ -21,7 +21,7 @@ func ping(c *Conn, words [][]byte, w *resp.Writer) {
 		w.Bulk(bytes.Join(words[1:], nil))
 		return
 	}
-	if why := c.notReady(); why != "" {
+	if why := c.notReadyError(); why != "" {
 		w.Error(why)
 		return
 	}
@@ -40,8 +40,8 @@ func echo(_ *Conn, words [][]byte, w *resp.Writer) { w.Bulk(words[1]) }
 var errQuit = errors.New("the client sent QUIT")
 
 func quit(c *Conn, _ *command) verdict {
-	c.sayText(okReply)
-	c.end(errQuit)
+	c.replyEncoded(okReply)
+	c.closeAfterReplies(errQuit)
 	return proceed
 }
 
@@ -50,8 +50,8 @@ func reset(c *Conn, _ *command) verdict {
 	c.cache.stop()
 	c.endTransaction()
 	c.v3, c.name, c.monitor, c.replyMode = false, "", nil, repliesOn
-	c.db.use(0, c.server.Tables[0])
-	c.say(func(w *resp.Writer) { w.Status("RESET") })
+	c.db.switchTo(0, c.server.Tables[0])
+	c.replyWith(func(w *resp.Writer) { w.Status("RESET") })
 	return proceed
 }
 
@@ -60,7 +60,7 @@ const Version = "7.4.0"
 
 func hello(c *Conn, cmd *command) verdict {
 	if c.server.refusesHandshake() {
-		c.end(errIsolatedSentinel)
+		c.closeAfterReplies(errIsolatedSentinel)
 		return proceed
 	}
 	words := cmd.words
@@ -100,10 +100,10 @@ func hello(c *Conn, cmd *command) verdict {
 			"can be used to authenticate the client and select the RESP protocol version at the same time"
 	}
 	greet := func() []byte {
-		c.v3, c.name, c.application = v3, name, true
+		c.v3, c.name, c.isApplication = v3, name, true
 		w := resp.Writer{V3: v3}
 		fields := 7
-		if c.sentinelPort { // it has no role
+		if c.onSentinelPort { // it has no role
 			fields--
 		}
 		w.Map(fields)
@@ -116,8 +116,8 @@ func hello(c *Conn, cmd *command) verdict {
 		w.Text("id")
 		w.Int(c.id)
 		w.Text("mode")
-		w.Text(c.mode())
-		if !c.sentinelPort {
+		w.Text(c.serverMode())
+		if !c.onSentinelPort {
 			w.Text("role")
 			w.Text("master")
 		}
@@ -129,7 +129,7 @@ func hello(c *Conn, cmd *command) verdict {
 		c.login(user, password, greet)
 		return proceed
 	}
-	c.sayText(greet())
+	c.replyEncoded(greet())
 	return proceed
 }
 
@@ -164,22 +164,22 @@ func (c *Conn) login(user, password string, welcome func() []byte) {
 // queueSelect queues SELECT. After one of another table, the transaction accepts only commands that
 // need no table.
 func queueSelect(c *Conn, cmd *command) verdict {
-	if _, table, ok := c.server.database(cmd.words[1]); ok {
+	if _, table, ok := c.server.resolveDatabase(cmd.words[1]); ok {
 		c.transaction.leaves = table != c.db.table.Name
 	}
 	return queueLocal(c, cmd)
 }
 
-const afterSelect = "ERR a transaction runs in one table; send SELECT before MULTI"
+const selectInTransaction = "ERR a transaction runs in one table; send SELECT before MULTI"
 
-const otherDatabase = "ERR a key cannot be copied to another database"
+const copyToOtherDatabase = "ERR a key cannot be copied to another database"
 
 // copyStaysInDatabase refuses a COPY to another database. Some clients always name the database.
 func copyStaysInDatabase(c *Conn, cmd *command) verdict {
 	for i := 3; i+1 < len(cmd.words); i++ {
 		db, err := strconv.Atoi(string(cmd.words[i+1]))
 		if err == nil && strings.EqualFold(string(cmd.words[i]), "DB") && db != c.db.number {
-			return otherDatabase
+			return copyToOtherDatabase
 		}
 	}
 	return proceed
@@ -217,7 +217,7 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 		}
 		w.Status("OK")
 	case sub == "INFO":
-		c.publish()
+		c.publishState()
 		w.Verbatim(inspected{c}.Describe())
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
@@ -239,7 +239,7 @@ func checkLabel(what string, text []byte) (problem string) {
 }
 
 func (c *Conn) setInfo(what string, value []byte, w *resp.Writer) {
-	c.application = true
+	c.isApplication = true
 	field := map[string]*string{"lib-name": &c.lib.name, "lib-ver": &c.lib.version}[what]
 	switch problem := checkLabel(what, value); {
 	case field == nil:
@@ -253,7 +253,7 @@ func (c *Conn) setInfo(what string, value []byte, w *resp.Writer) {
 }
 
 func init() {
-	handle(map[string]handler{
+	registerHandlers(map[string]handler{
 		"acl":    {check: subcommands{"whoami": {}, "help": {}}.check, respond: acl},
 		"module": {check: subcommands{"list": {}, "help": {}}.check, respond: module},
 	})
@@ -322,10 +322,10 @@ func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {
 		return
 	}
 	clusterEnabled := "yes"
-	if c.db.standalone() {
+	if c.db.isStandalone() {
 		clusterEnabled = "no"
 	}
-	syncs := map[bool]string{true: "always", false: "no"}[c.tally.Server.Syncs]
+	syncs := map[bool]string{true: "always", false: "no"}[c.stats.Server.Syncs]
 	var found [][2]string
 	for _, s := range append([][2]string{
 		{"appendfsync", syncs}, {"appendonly", "yes"}, {"bind", ""}, {"cluster-enabled", clusterEnabled}, {"databases", strconv.Itoa(len(c.server.listing().Tables))}, {"maxmemory", "0"},

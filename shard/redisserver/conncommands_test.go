@@ -43,7 +43,7 @@ func TestWhatClientsSayOfThemselves(t *testing.T) {
 		{`client setinfo lib-ver "1 2"`, "cannot contain spaces"}, {"client setinfo colour red", "Unrecognized option 'colour'"},
 		{"client info", " lib-name=mine lib-ver=1.2\n"},
 		{"set {t}a 1", "+OK"}, {"copy {t}a {t}b db 0 replace", ":1"}, {"copy {t}a {t}c db x", "not an integer"},
-		{"copy {t}a {t}c db 1", otherDatabase}, {"multi", "+OK"}, {"copy {t}a {t}c db 1", otherDatabase},
+		{"copy {t}a {t}c db 1", copyToOtherDatabase}, {"multi", "+OK"}, {"copy {t}a {t}c db 1", copyToOtherDatabase},
 	} {
 		h.out = nil
 		h.run([]byte(step[0] + "\r\n"))

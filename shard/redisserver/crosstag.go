@@ -50,10 +50,10 @@ func (s *tagSet) add(hashKey []byte) {
 
 // addCommand adds the keys of a command that has been placed.
 func (s *tagSet) addCommand(cmd *command) {
-	if cmd.at.Spread {
+	if cmd.placement.Spread {
 		cmd.EachUsedKey(cmd.words, func(key []byte) { s.add(keystore.HashKey(key)) })
-	} else if cmd.at.Keys > 0 {
-		s.add(cmd.at.Hash)
+	} else if cmd.placement.Keys > 0 {
+		s.add(cmd.placement.Hash)
 	}
 }
 
@@ -93,14 +93,14 @@ func (l *calls) cross(call *Call, tags *tagSet) {
 	call.crossing = &crossing{write: call.write}
 	if tags.wide {
 		call.alone = true
-		l.conn.alone++
+		l.conn.exclusiveCommands++
 	} else {
 		call.crossing.hashes = slices.Clone(tags.hashes)
 		l.crossings.count(tags.hashes, call.write, 1)
 	}
 	if call.write {
 		l.conn.stores.addSpread(call.answer)
-		l.conn.replies.at(call.answer).awaitsOwnInvalidations()
+		l.conn.replies.at(call.answer).markCrossTagWrite()
 	}
 }
 
@@ -136,7 +136,7 @@ const (
 func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 	l := &c.calls
 	switch {
-	case c.replies.idle():
+	case c.replies.isEmpty():
 		return startsNow
 	case c.watching > 0, tags.wide:
 		return afterReplies
@@ -166,20 +166,20 @@ func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 func (c *Conn) routeSpread(cmd *command) verdict {
 	tags := &c.tags
 	tags.reset()
-	if cmd.blocks { // it runs alone
-		if cmd.at.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
+	if cmd.mayBlock { // it runs alone
+		if cmd.placement.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
 			return verdict("ERR " + strings.ToUpper(cmd.Name) + " that blocks on keys of several hash tags" + redis.NeedsSingle)
 		}
 		return proceed
 	}
 	signals := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
 	if cmd.Has(redis.Releases) {
-		signals = c.guardedEnd > c.replies.first
-	} else if cmd.write {
+		signals = c.guardedEnd > c.replies.headNumber
+	} else if cmd.isWrite {
 		c.guardNext()
 	}
 	// Without crossings, the queue is empty too.
-	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || plantedbug.Is(OvertakeCrossing)) {
+	if !cmd.placement.Spread && !signals && (len(c.calls.crossings) == 0 || plantedbug.Is(OvertakeCrossing)) {
 		if c.couldOvertake(cmd) {
 			return postpone
 		}
@@ -187,11 +187,11 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 	}
 	tags.addCommand(cmd)
 	if len(tags.hashes) == 0 {
-		tags.add(cmd.at.Hash)
+		tags.add(cmd.placement.Hash)
 	}
-	switch c.turnOf(tags, cmd.write, signals) {
+	switch c.turnOf(tags, cmd.isWrite, signals) {
 	case afterWrites:
-		if cmd.follows = c.queue.admits(cmd); !cmd.follows {
+		if cmd.joinsWriteQueue = c.queue.admits(cmd); !cmd.joinsWriteQueue {
 			return postpone
 		}
 	case afterReplies:
@@ -202,12 +202,12 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 }
 
 // guardNext makes later deletions wait for the write that is being served.
-func (c *Conn) guardNext() { c.guardedEnd = c.replies.first + uint64(c.replies.size()) + 1 }
+func (c *Conn) guardNext() { c.guardedEnd = c.replies.headNumber + uint64(c.replies.size()) + 1 }
 
 // awaitsCrossings reports whether a command that does not go to its keys could overtake a queued
 // write, or a request across hash keys.
 func (c *Conn) awaitsCrossings(cmd *command) bool {
-	return !cmd.queued && cmd.Route != redis.ToKeys && (len(c.queue.list) > 0 || cmd.Name == "watch")
+	return !cmd.inTransaction && cmd.Route != redis.ToKeys && (len(c.queue.list) > 0 || cmd.Name == "watch")
 }
 
 // placeSpread is transaction.place for the spread layout.

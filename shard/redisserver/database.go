@@ -16,13 +16,13 @@ import (
 // The user and the protocol version need no copy: the commands that change them wait until all
 // earlier ones are answered (redis.Barrier). The reply mode is kept in the command's answer.
 type scope struct {
-	table *routes.Table
-	index *routes.Table // the index of table, if it is a geo table
+	table    *routes.Table
+	geoIndex *routes.Table // the index of table, if it is a geo table
 	// layout is the layout for which the command's requests are built. Only calls.followLayout
 	// changes it, when the table has been replaced.
 	layout keystore.Layout
-	// tracked says that the client may cache the keys that the command reads.
-	tracked bool
+	// tracksReads says that the client may cache the keys that the command reads.
+	tracksReads bool
 }
 
 // database is the table that a connection has selected.
@@ -31,16 +31,16 @@ type database struct {
 	server *Server
 	number int // 0 if the table was selected by name
 
-	// view is the source of layout. stale is a view that the meta servers failed to refresh in time.
-	view, stale *routes.View
+	// layoutView is the source of layout. stale is a view that the meta servers failed to refresh in time.
+	layoutView, staleView *routes.View
 
-	// ticket is the listing that the command with the number ticketFor waits for.
-	ticket    databases.Ticket
-	ticketFor uint64
+	// listingTicket is the listing that the command with the number ticketCommand waits for.
+	listingTicket databases.Ticket
+	ticketCommand uint64
 }
 
-// database resolves the argument of SELECT.
-func (s *Server) database(word []byte) (number int, table string, ok bool) {
+// resolveDatabase resolves the argument of SELECT.
+func (s *Server) resolveDatabase(word []byte) (number int, table string, ok bool) {
 	number, err := strconv.Atoi(string(word))
 	if err != nil {
 		return 0, string(word), len(word) > 0 && len(word) <= maxName
@@ -49,11 +49,11 @@ func (s *Server) database(word []byte) (number int, table string, ok bool) {
 	return number, table, ok && (number < len(s.Tables) || s.numbersByName())
 }
 
-func (d *database) use(number int, table string) {
-	d.number, d.table, d.index = number, d.server.Routes.Table(table), nil
-	d.view, d.stale = nil, nil
+func (d *database) switchTo(number int, table string) {
+	d.number, d.table, d.geoIndex = number, d.server.Routes.Table(table), nil
+	d.layoutView, d.staleView = nil, nil
 	if index, ok := d.server.Indexes[table]; ok {
-		d.index = d.server.Routes.Table(index)
+		d.geoIndex = d.server.Routes.Table(index)
 	}
 }
 
@@ -61,12 +61,12 @@ func (d *database) use(number int, table string) {
 // primaries refuse keys under the wrong hash keys.
 func (d *database) knowsLayout() bool {
 	view := d.table.View()
-	d.view, d.layout = view, keystore.Layout{}
+	d.layoutView, d.layout = view, keystore.Layout{}
 	switch {
 	case view.Gone != proto.ErrOK:
 		// This layout refuses no keys, so every command gets the error for a missing table. A geo
 		// table is refused if it has any layout.
-		d.layout.Single = d.index == nil
+		d.layout.Single = d.geoIndex == nil
 	case view.Map != nil:
 		d.layout = keystore.LayoutNamed(view.Map.RedisLayout)
 	default:
@@ -79,28 +79,28 @@ func (d *database) knowsLayout() bool {
 // recent. No primary sees such a command, so nothing else would reveal that the table was replaced.
 func (c *Conn) confirmRefusal(refusal verdict) verdict {
 	d := &c.db
-	if d.view == d.stale || d.table.Recent(d.view) {
+	if d.layoutView == d.staleView || d.table.Recent(d.layoutView) {
 		return refusal
 	}
-	if c.await(routingTimeout) {
+	if c.awaitMetadata(routingTimeout) {
 		return postpone
 	}
-	d.stale = d.view
+	d.staleView = d.layoutView
 	return refusal
 }
 
-// oneServer reports whether the table's layout makes the cluster appear as one Redis server.
-func (d *database) oneServer() bool {
+// appearsAsOneServer reports whether the table's layout makes the cluster appear as one Redis server.
+func (d *database) appearsAsOneServer() bool {
 	m := d.table.View().Map
 	return m != nil && (m.RedisLayout == proto.LayoutSingle || m.RedisLayout == proto.LayoutSpread)
 }
 
-// standalone reports whether the table presents itself as a Redis without cluster support.
-func (d *database) standalone() bool {
-	return d.oneServer() || !d.server.reachesClusterClients(d.table)
+// isStandalone reports whether the table presents itself as a Redis without cluster support.
+func (d *database) isStandalone() bool {
+	return d.appearsAsOneServer() || !d.server.reachesClusterClients(d.table)
 }
 
-// redirects reports whether clients are sent to the primaries of their keys.
-func (d *database) redirects() bool {
+// redirectsBySlot reports whether clients are sent to the primaries of their keys.
+func (d *database) redirectsBySlot() bool {
 	return d.layout.BySlot && d.server.reachesClusterClients(d.table)
 }

@@ -11,24 +11,24 @@ import (
 // invalidations before the job, as from a single Redis. So a reply that delivers elements waits for
 // the invalidations of all earlier writes, and is sent behind them.
 
-// delivers reports whether the reply to a command may be a job. t is the open transaction, or nil.
-func (cmd *command) delivers(t *transaction) bool {
-	return !cmd.queued && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.consumes && cmd.Name == "exec")
+// mayDeliverJob reports whether the reply to a command may be a job. t is the open transaction, or nil.
+func (cmd *command) mayDeliverJob(t *transaction) bool {
+	return !cmd.inTransaction && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.consumes && cmd.Name == "exec")
 }
 
-// awaitsOwnInvalidations marks the reply to a write across hash keys. Its home replies before the
+// markCrossTagWrite marks the reply to a write across hash keys. Its home replies before the
 // other partitions have invalidated their keys, and the client would read its old values.
-func (a *answer) awaitsOwnInvalidations() { a.crossed = !a.muted }
+func (a *pendingReply) markCrossTagWrite() { a.isCrossTagWrite = !a.isMuted }
 
 // delays reports whether a reply has to wait for invalidations. It is then answered again.
 func (t *cache) delays(number uint64, text []byte) bool {
 	c := t.conn
-	if !t.on() || t.target != nil || !c.v3 || c.replies.drops(number) {
+	if !t.on() || t.target != nil || !c.v3 || c.replies.willDrop(number) {
 		return false
 	}
 	a := c.replies.at(number)
-	delivers, crossed := a.delivers && text[0] != '-' && !redis.Empty(text), a.crossed
-	a.delivers, a.crossed = false, false
+	delivers, crossed := a.mayDeliverJob && text[0] != '-' && !redis.Empty(text), a.isCrossTagWrite
+	a.mayDeliverJob, a.isCrossTagWrite = false, false
 	if !delivers && !crossed || !t.client.Relies() {
 		return false
 	}
@@ -45,7 +45,7 @@ func (t *cache) delays(number uint64, text []byte) bool {
 		if delivers { // a tracked read whose reply comes later needs the invalidations after it too
 			text = append(t.own.encodeHeld(t.readsEnd > number), text...)
 		}
-		c.answered(number, 0, text)
+		c.fillReply(number, 0, text)
 	})
 	return true
 }

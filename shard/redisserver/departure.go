@@ -40,7 +40,7 @@ type departure struct {
 	forgoneAt int64         // loop time of the latest of them
 }
 
-// timedOut reports whether the client may have given up on its commands.
+// timedOutReply reports whether the client may have given up on its commands.
 func (d *departure) timedOut() bool { return d.waited >= minClientTimeout }
 
 // forbidsWait reports whether a request that began at a time must not wait for a route any longer.
@@ -62,7 +62,7 @@ func (c *Conn) forgo(call *Call) {
 }
 
 // Idle and the next two methods implement loop.HalfCloser.
-func (c *Conn) Idle() bool { return c.replies.idle() }
+func (c *Conn) Idle() bool { return c.replies.isEmpty() }
 
 // PeerEnded is called when the client has ended its input. Data still gets the rest of it.
 func (c *Conn) PeerEnded() {
@@ -80,8 +80,8 @@ func (c *Conn) PeerEnded() {
 		if d.timedOut() {
 			d.routes = oldest.seen
 		}
-	case c.asking != 0:
-		d.waited = time.Duration(d.at - c.asking)
+	case c.metadataWaitStart != 0:
+		d.waited = time.Duration(d.at - c.metadataWaitStart)
 	}
 	if !l.window.cautious(d.at) {
 		l.window.limit = maxWindow // so that the writes arrive before those of the next connection
@@ -144,10 +144,10 @@ func (l *calls) waited(call *Call, now int64) time.Duration {
 // InputConsumed is called when Data has had all commands.
 func (c *Conn) InputConsumed() {
 	switch {
-	case c.replies.pipeline.writes == 0 && c.calls.allSentBefore(c.departure.at-int64(abandonedAfter)):
+	case c.replies.pipeline.pendingWrites == 0 && c.calls.allSentBefore(c.departure.at-int64(abandonedAfter)):
 		c.host.Close(io.EOF)
-	case c.ending == nil:
-		c.end(io.EOF)
+	case c.closeReason == nil:
+		c.closeAfterReplies(io.EOF)
 	}
 }
 
@@ -164,8 +164,8 @@ func (c *Conn) stop() {
 		return
 	}
 	c.departure.stopped = true
-	if c.ending == nil || c.ending == io.EOF {
-		c.ending = ErrStoppedByOutage
+	if c.closeReason == nil || c.closeReason == io.EOF {
+		c.closeReason = ErrStoppedByOutage
 	}
 	c.host.After(0, func() { // a reply may be half written
 		if !c.closed {
@@ -207,11 +207,11 @@ func (d *departure) primaryChanged(call *Call) bool {
 
 // awaitCluster is await for information that only the meta servers or the primaries have.
 func (c *Conn) awaitCluster() (waits bool) {
-	if c.asking != 0 && c.departure.forbidsWait(c.asking, c.host.Now()) {
+	if c.metadataWaitStart != 0 && c.departure.forbidsWait(c.metadataWaitStart, c.host.Now()) {
 		c.stop()
 		return true
 	}
-	return c.await(c.server.Limits.Reply)
+	return c.awaitMetadata(c.server.Limits.Reply)
 }
 
 // abandoned reports whether a blocking command must make no further attempt, because no client may

@@ -190,7 +190,7 @@ func TestDepartedClientWaitsBrieflyForTheFirstRoutes(t *testing.T) {
 	for wait, want := range map[time.Duration]string{stuckAfter / 2: "+OK :2", 2 * stuckAfter: ""} {
 		h := newFailoverHost(t, 1)
 		h.mu.Lock() // the meta server does not answer
-		h.conn.db.use(0, "new")
+		h.conn.db.switchTo(0, "new")
 		rest := h.halfClose("set k 1;incr k", 0)
 		h.pass(wait)
 		n, _, _ := h.conn.Data(rest)

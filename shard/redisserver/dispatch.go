@@ -24,12 +24,12 @@ type command struct {
 	words          [][]byte
 	raw            []byte // as the client sent it; nil once words were replaced
 
-	queued   bool // it becomes part of a transaction
-	onPoints bool // it concerns the index of a table of points
-	write    bool
-	blocks   bool
-	follows  bool // it goes to the connection's writeQueue
-	at       redis.Placement
+	inTransaction   bool // it becomes part of a transaction
+	usesGeoIndex    bool // it concerns the index of a table of points
+	isWrite         bool
+	mayBlock        bool
+	joinsWriteQueue bool // it goes to the connection's writeQueue
+	placement       redis.Placement
 }
 
 // encoded returns the command as an array.
@@ -43,11 +43,11 @@ func (cmd *command) encoded() []byte {
 // effect returns how the command changes data. t is the open transaction, or nil.
 func (cmd *command) effect(t *transaction) effect {
 	switch {
-	case cmd.queued:
+	case cmd.inTransaction:
 		return noEffect
-	case cmd.write && (cmd.onPoints || cmd.Route == redis.ToTable):
+	case cmd.isWrite && (cmd.usesGeoIndex || cmd.Route == redis.ToTable):
 		return stepwiseEffect
-	case cmd.write, t != nil && t.write: // EXEC
+	case cmd.isWrite, t != nil && t.write: // EXEC
 		return atomicEffect
 	}
 	return noEffect
@@ -55,7 +55,7 @@ func (cmd *command) effect(t *transaction) effect {
 
 // onlyReads reports whether the reply is the command's only result. A read-only script may publish.
 func (cmd *command) onlyReads() bool {
-	return !cmd.write && !cmd.queued && cmd.Group != redis.ScriptGroup && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable)
+	return !cmd.isWrite && !cmd.inTransaction && cmd.Group != redis.ScriptGroup && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable)
 }
 
 // verdict is the result of a step. Any value but the two constants is the error reply that refuses
@@ -74,24 +74,24 @@ const maxUnauthenticatedBytes = 64 << 10
 
 // Data has the contract of loop.Sink.
 func (c *Conn) Data(in []byte) (consumed, need int, err error) {
-	defer c.publish()
+	defer c.publishState()
 	defer c.releaseInput()
 	c.parser.MaxBytes = c.server.MaxBytes
 	if c.host.NeedsLogin() {
 		c.parser.MaxBytes = min(maxUnauthenticatedBytes, c.server.MaxBytes)
 	}
 	pipe, now := &c.replies.pipeline, c.host.Now()
-	if c.replies.idle() && !pipe.unread {
+	if c.replies.isEmpty() && !pipe.hasMoreInput {
 		pipe.restart(now)
 	}
-	c.backlog, pipe.unread = true, true
-	for consumed < len(in) && c.ending == nil {
+	c.hasBacklog, pipe.hasMoreInput = true, true
+	for consumed < len(in) && c.closeReason == nil {
 		if c.host.Full() {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
-		if c.alone > 0 || c.replies.size() >= c.server.Most || len(c.calls.waiting) > 0 || c.large.waits() {
-			c.stall()
+		if c.exclusiveCommands > 0 || c.replies.size() >= c.server.MaxPendingCommands || len(c.calls.waiting) > 0 || c.largeCommands.waits() {
+			c.pauseInput()
 			return consumed, 0, nil
 		}
 		n, need, err := c.parser.Next(in[consumed:])
@@ -100,35 +100,35 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			continue
 		}
 		if err != nil {
-			c.fail("ERR " + err.Error())
-			c.end(err)
+			c.replyWithError("ERR " + err.Error())
+			c.closeAfterReplies(err)
 			return len(in), 0, nil
 		}
 		if n == 0 {
-			c.backlog = false
+			c.hasBacklog = false
 			return consumed, need, nil
 		}
-		pipe.unread = consumed+n < len(in)
+		pipe.hasMoreInput = consumed+n < len(in)
 		served := len(c.parser.Words) == 0 || c.serve(c.parser.Words, in[consumed:consumed+n])
-		pipe.unread = true
+		pipe.hasMoreInput = true
 		if !served {
-			c.stall()
+			c.pauseInput()
 			return consumed, 0, nil
 		}
 		consumed += n
-		pipe.piece += n
-		c.commands++
-		c.tally.received(n, now)
-		c.asking = 0
-		c.large.consumed()
+		pipe.burstBytes += n
+		c.commandCount++
+		c.stats.countInput(n, now)
+		c.metadataWaitStart = 0
+		c.largeCommands.consumed()
 	}
-	if c.ending != nil {
+	if c.closeReason != nil {
 		consumed = len(in)
 	}
-	c.backlog = false
-	pipe.inputEnded(now)
+	c.hasBacklog = false
+	pipe.endBurst(now)
 	c.calls.outage.end()
-	if c.undecided {
+	if c.timeoutReplyDeferred {
 		c.flushReplies()
 	}
 	return consumed, 0, nil
@@ -138,10 +138,10 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	cmd := c.lookUp(words, raw)
 	if cmd.Command == nil && isHTTP(words[0]) {
-		c.end(errWeb)
+		c.closeAfterReplies(errHTTPRequest)
 		return true
 	}
-	c.replies.mutes = c.replyMode.mutes(cmd)
+	c.replies.currentIsMuted = c.replyMode.mutes(cmd)
 	v := c.authorize(cmd)
 	if v == proceed {
 		v = c.admit(cmd)
@@ -154,32 +154,32 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	}
 	if v == proceed && c.cache != nil {
 		v = c.cache.admit(cmd)
-		c.replies.delivers = cmd.delivers(c.transaction)
+		c.replies.currentMayDeliverJob = cmd.mayDeliverJob(c.transaction)
 	}
 	if v == proceed {
-		c.application = c.application || cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable
-		c.replies.effect = cmd.effect(c.transaction)
+		c.isApplication = c.isApplication || cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable
+		c.replies.currentEffect = cmd.effect(c.transaction)
 		entry := cmd.Command // a handler may replace it
-		v = c.tally.execute(c, cmd)
-		c.replies.effect = noEffect
-		if c.tally.Watched() && v == proceed {
+		v = c.stats.execute(c, cmd)
+		c.replies.currentEffect = noEffect
+		if c.stats.Watched() && v == proceed {
 			c.record(entry, words)
 		}
 	} else if v != postpone && cmd.Command != nil {
-		c.tally.Commands[cmd.ID].Rejected++
+		c.stats.Commands[cmd.ID].Rejected++
 	}
 	if v != proceed && v != postpone {
 		if c.transaction != nil {
 			c.transaction.bad = true
 		}
 		c.scripts.abandon()
-		c.sayText(c.refuse(cmd, v))
+		c.replyEncoded(c.refusalReply(cmd, v))
 	}
-	c.replies.mutes, c.replies.delivers = false, false
+	c.replies.currentIsMuted, c.replies.currentMayDeliverJob = false, false
 	if v == postpone {
 		return false
 	}
-	c.replyModeServed()
+	c.updateReplyMode()
 	if c.cache != nil {
 		c.cache.served(cmd)
 	}
@@ -191,11 +191,11 @@ func (c *Conn) lookUp(words [][]byte, raw []byte) *command {
 	*cmd = command{}
 	cmd.Command, cmd.words, cmd.raw = redis.FindPublic(words[0]), words, raw
 	if cmd.Command != nil {
-		c.latest, cmd.handler = cmd.Name, &handlers[cmd.ID]
-		cmd.queued = c.transaction != nil && !cmd.Has(redis.Immediate)
-		cmd.onPoints = c.db.index != nil && cmd.Points != redis.PointUnaffected
-		if c.sentinelPort {
-			cmd.handler, cmd.onPoints = sentinelHandler(cmd.Name), false
+		c.lastCommandName, cmd.handler = cmd.Name, &handlers[cmd.ID]
+		cmd.inTransaction = c.transaction != nil && !cmd.Has(redis.Immediate)
+		cmd.usesGeoIndex = c.db.geoIndex != nil && cmd.Points != redis.PointUnaffected
+		if c.onSentinelPort {
+			cmd.handler, cmd.usesGeoIndex = sentinelHandler(cmd.Name), false
 		}
 	}
 	return cmd
@@ -206,20 +206,20 @@ func (c *Conn) authorize(cmd *command) verdict {
 	problem := redis.Authorize(cmd.Command, cmd.words, redis.Context{
 		Anonymous:   c.host.NeedsLogin(),
 		Subscribed:  c.subscribed.restricts(),
-		Transaction: cmd.queued,
-		Points:      cmd.onPoints,
+		Transaction: cmd.inTransaction,
+		Points:      cmd.usesGeoIndex,
 		Layout:      cmd.Command != nil && cmd.Plain && c.db.knowsLayout() && c.db.layout != keystore.Layout{},
 	})
 	if problem != "" {
 		return verdict(problem)
 	}
-	if cmd.queued && c.transaction.leaves && cmd.Name != "select" && (cmd.Route != redis.ToConnection || cmd.handler.queue != nil) {
-		return afterSelect
+	if cmd.inTransaction && c.transaction.leaves && cmd.Name != "select" && (cmd.Route != redis.ToConnection || cmd.handler.queue != nil) {
+		return selectInTransaction
 	}
 	if c.monitor != nil && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable) {
 		return monitorUsesKeys
 	}
-	cmd.write, cmd.blocks = cmd.Writes(cmd.words), cmd.Blocks(cmd.words)
+	cmd.isWrite, cmd.mayBlock = cmd.Writes(cmd.words), cmd.Blocks(cmd.words)
 	if cmd.handler.check != nil {
 		return cmd.handler.check(c, cmd)
 	}
@@ -229,7 +229,7 @@ func (c *Conn) authorize(cmd *command) verdict {
 // admit postpones a command until its table is known and, if it must run alone, until all earlier
 // commands are answered.
 func (c *Conn) admit(cmd *command) verdict {
-	if c.sentinelPort { // its commands need no table, and never overlap
+	if c.onSentinelPort { // its commands need no table, and never overlap
 		return proceed
 	}
 	if c.departure.ended && cmd.onlyReads() && c.host.Departed() {
@@ -245,16 +245,16 @@ func (c *Conn) admit(cmd *command) verdict {
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
 	if c.db.layout != c.calls.layout || c.calls.relaid { // commands are ordered by their hash keys
-		if !c.replies.idle() {
+		if !c.replies.isEmpty() {
 			return postpone
 		}
 		c.calls.layout, c.calls.relaid = c.db.layout, false
 	}
 	switch {
-	case cmd.queued:
-	case (cmd.Has(redis.Barrier) || cmd.blocks || cmd.onPoints) && !c.replies.idle(),
-		cmd.Has(redis.ShowsMode) && !c.db.knowsLayout() && c.await(routingTimeout),
-		cmd.Has(redis.FreshRoutes) && c.db.redirects() && !c.recent(c.db.table.View()):
+	case cmd.inTransaction:
+	case (cmd.Has(redis.Barrier) || cmd.mayBlock || cmd.usesGeoIndex) && !c.replies.isEmpty(),
+		cmd.Has(redis.ShowsMode) && !c.db.knowsLayout() && c.awaitMetadata(routingTimeout),
+		cmd.Has(redis.FreshRoutes) && c.db.redirectsBySlot() && !c.routesAreUsable(c.db.table.View()):
 		return postpone
 	}
 	return proceed
@@ -263,31 +263,31 @@ func (c *Conn) admit(cmd *command) verdict {
 // route locates the keys of a command. It refuses keys that cannot be used together or belong to
 // another server, and postpones a command that could overtake an earlier one.
 func (c *Conn) route(cmd *command) verdict {
-	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.queued
+	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.inTransaction
 	switch {
 	case len(c.calls.crossings) > 0 && c.awaitsCrossings(cmd):
 		return postpone
-	case onPrimary && c.db.index != nil && c.db.layout != keystore.Layout{}:
+	case onPrimary && c.db.geoIndex != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
-	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.onPoints:
+	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.usesGeoIndex:
 		return proceed
 	}
 	var problem string
-	switch cmd.at, problem = cmd.Place(c.db.layout, cmd.words); {
+	switch cmd.placement, problem = cmd.Place(c.db.layout, cmd.words); {
 	case problem != "":
 		return verdict(problem)
-	case cmd.queued:
+	case cmd.inTransaction:
 		return c.transaction.place(cmd, c.db.layout)
 	case cmd.Route == redis.ToTable:
 		return proceed
 	case c.db.layout.Spread:
 		return c.routeSpread(cmd)
-	case cmd.at.Spread && cmd.Split == redis.Whole:
+	case cmd.placement.Spread && cmd.Split == redis.Whole:
 		return redis.CrossSlot
 	case c.couldOvertake(cmd):
 		return postpone
-	case c.db.redirects() && cmd.at.Keys > 0 && !cmd.at.Spread && !cmd.blocks:
-		return c.redirect(cmd.at.First)
+	case c.db.redirectsBySlot() && cmd.placement.Keys > 0 && !cmd.placement.Spread && !cmd.mayBlock:
+		return c.redirect(cmd.placement.First)
 	}
 	return proceed
 }
@@ -296,20 +296,20 @@ func (c *Conn) route(cmd *command) verdict {
 // the reply or reserved its place.
 func (c *Conn) execute(cmd *command) verdict {
 	switch h := cmd.handler; {
-	case cmd.queued && h.queue != nil:
+	case cmd.inTransaction && h.queue != nil:
 		return h.queue(c, cmd)
-	case cmd.queued && h.respond != nil:
+	case cmd.inTransaction && h.respond != nil:
 		return queueLocal(c, cmd)
-	case cmd.queued:
+	case cmd.inTransaction:
 		return queueForPrimary(c, cmd)
-	case cmd.onPoints && h.points != nil:
+	case cmd.usesGeoIndex && h.points != nil:
 		return h.points(&c.points, cmd.Command, cloneWords(cmd.words))
-	case cmd.onPoints:
+	case cmd.usesGeoIndex:
 		return c.points.writeStrings(cmd.Command, cloneWords(cmd.words))
 	case h.run != nil:
 		return h.run(c, cmd)
 	case h.respond != nil:
-		c.say(func(w *resp.Writer) { h.respond(c, cmd.words, w) })
+		c.replyWith(func(w *resp.Writer) { h.respond(c, cmd.words, w) })
 		return proceed
 	}
 	return forward(c, cmd)
@@ -318,9 +318,9 @@ func (c *Conn) execute(cmd *command) verdict {
 // forward sends a command to the primaries of its keys.
 func forward(c *Conn, cmd *command) verdict {
 	switch {
-	case cmd.follows:
+	case cmd.joinsWriteQueue:
 		c.enqueue(cmd)
-	case cmd.at.Spread && !c.db.layout.Spread:
+	case cmd.placement.Spread && !c.db.layout.Spread:
 		return split(c, cmd)
 	default:
 		c.calls.start(c.callFor(cmd))
@@ -331,19 +331,19 @@ func forward(c *Conn, cmd *command) verdict {
 // callFor reserves the reply to a command that is one request, and prepares its call.
 func (c *Conn) callFor(cmd *command) *Call {
 	number := c.replies.reserve()
-	call := c.prepare(&c.db.scope, number, 0, cmd.write, cmd.at.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.at.Spread})
-	if cmd.at.Spread {
+	call := c.prepare(&c.db.scope, number, 0, cmd.isWrite, cmd.placement.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.placement.Spread})
+	if cmd.placement.Spread {
 		c.calls.cross(call, &c.tags)
-	} else if cmd.write && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {
+	} else if cmd.isWrite && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {
 		c.stores.add(call.Hash, number)
 	}
-	if cmd.at.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {
-		call.key = maphash.Bytes(keySeed, cmd.at.First)
+	if cmd.placement.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {
+		call.key = maphash.Bytes(keySeed, cmd.placement.First)
 	}
 	return call
 }
 
-var errWeb = errors.New("HTTP request on the Redis port, possibly a cross-protocol attack")
+var errHTTPRequest = errors.New("HTTP request on the Redis port, possibly a cross-protocol attack")
 
 // isHTTP reports whether a line is HTTP. A web page can make a browser send a request with embedded
 // commands, so nothing after such a line is executed.

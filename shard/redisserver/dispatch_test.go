@@ -52,7 +52,7 @@ type tableHost struct {
 func newTableHost(t *testing.T) *tableHost {
 	h := &tableHost{loginHost: &loginHost{fakeHost: newFakeHost(t, 1, proto.LayoutSingle, "points", "index")}}
 	h.allowPointsAndFlush()
-	h.conn.server.scripts.clock, h.hub.Loop = h.Now, hubLoop{h.fakeHost}
+	h.conn.server.scriptCache.clock, h.hub.Loop = h.Now, hubLoop{h.fakeHost}
 	h.session("ann", plainDB)
 	return h
 }
@@ -72,7 +72,7 @@ func (h *tableHost) session(user string, db int, lines ...string) []string {
 	h.conn.Closed()
 	h.timers, h.closed, h.held = nil, nil, false
 	h.conn, h.user = New(h.conn.server, h, 1, 1), user
-	h.conn.db.use(db, h.conn.server.Tables[db])
+	h.conn.db.switchTo(db, h.conn.server.Tables[db])
 	h.run(encode(lines...))
 	return h.replies()
 }

@@ -22,7 +22,7 @@ func flushHandler(tables func(*Conn) []*routes.Table) handler {
 				!strings.EqualFold(mode, "sync") && !strings.EqualFold(mode, "async") {
 				return "ERR syntax error"
 			}
-			if !c.server.Flush {
+			if !c.server.AllowFlush {
 				return flushDisabled
 			}
 			return proceed
@@ -106,8 +106,8 @@ func flush(c *Conn, tables []*routes.Table) {
 			tables = append(tables, c.server.Routes.Table(index))
 		}
 	}
-	number := c.replies.add(answer{left: len(tables), split: redis.All, parts: make([][]byte, len(tables))})
-	c.alone++
+	number := c.replies.add(pendingReply{missingParts: len(tables), split: redis.All, parts: make([][]byte, len(tables))})
+	c.exclusiveCommands++
 	left := len(tables)
 	for i, t := range tables {
 		call := c.walk(number, true, wiper())
@@ -120,7 +120,7 @@ func flush(c *Conn, tables []*routes.Table) {
 				return nil, false
 			}
 			if left--; left == 0 {
-				c.alone--
+				c.exclusiveCommands--
 			}
 			outcome := strings.TrimSpace(string(text[1:]))
 			if text[0] == '+' {

@@ -14,7 +14,7 @@ import (
 
 func init() {
 	call := handler{check: gatedBy(clusterversion.RedisFunctions), run: callFunction, queue: queueFunction}
-	handle(map[string]handler{
+	registerHandlers(map[string]handler{
 		"fcall":    call,
 		"fcall_ro": call,
 		"function": {check: gatedBy(clusterversion.RedisFunctions), run: functionCommand, queue: functionCommand},
@@ -29,16 +29,16 @@ func functionCommand(c *Conn, cmd *command) verdict {
 	stored := *cmd
 	stored.words, stored.raw = storeCommand(redis.ScriptFunction, cmd.words[1:]), nil
 	stored.Command = redis.Find(stored.words[0])
-	stored.at, _ = stored.Place(c.db.layout, stored.words)
-	if !cmd.queued {
-		scriptUse{changes: cmd.write}.start(c, c.callFor(&stored), true)
+	stored.placement, _ = stored.Place(c.db.layout, stored.words)
+	if !cmd.inTransaction {
+		scriptUse{changes: cmd.isWrite}.start(c, c.callFor(&stored), true)
 		return proceed
 	}
 	t := c.transaction
 	if v := t.place(&stored, c.db.layout); v != proceed {
 		return c.confirmRefusal(v)
 	}
-	t.scripts.changes = t.scripts.changes || cmd.write
+	t.scripts.changes = t.scripts.changes || cmd.isWrite
 	return queueForPrimary(c, &stored)
 }
 

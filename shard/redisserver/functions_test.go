@@ -143,8 +143,8 @@ func TestScriptsGetTheRepliesOfThePort(t *testing.T) {
 			{[]string{count, "incr a"}, "*3 :3 :1 $59 ERR unknown subcommand or wrong number of arguments for 'x' :4"},
 			{[]string{"multi", "incr a", version, "exec", "incr a"}, "+OK +QUEUED +QUEUED *2 :5 $5 " + Version + " :7"},
 			{[]string{hidden}, ":0"},
-			{[]string{hidden, "incr a"}, strings.TrimSpace(questionTooLate) + " :9"},
-			{[]string{endless, "incr a"}, strings.TrimSpace(tooManyQuestions) + " :10"},
+			{[]string{hidden, "incr a"}, strings.TrimSpace(questionTooLateReply) + " :9"},
+			{[]string{endless, "incr a"}, strings.TrimSpace(tooManyQuestionsReply) + " :10"},
 			{[]string{library, "fcall f 1 a", "incr a"}, "$1 l $3 txt :11"},
 		} {
 			if got := strings.Join(strings.Fields(strings.Join(h.session("ann", db, step.lines...), "")), " "); got != step.want {

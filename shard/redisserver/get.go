@@ -11,7 +11,7 @@ import (
 // GET and the parts of a split MGET use the native GET, which is cheaper than a Redis command.
 
 func getString(c *Conn, cmd *command) verdict {
-	c.get(&c.db.scope, c.replies.reserve(), 0, cmd.at.Hash, cmd.words[1])
+	c.get(&c.db.scope, c.replies.reserve(), 0, cmd.placement.Hash, cmd.words[1])
 	return proceed
 }
 
@@ -36,10 +36,10 @@ func (c *Conn) get(in *scope, number uint64, piece int, hash, name []byte) {
 func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 	switch a := c.replies.at(call.answer); {
 	case m.Error == proto.StorageOK:
-		c.tally.Keyspace.Hits++
+		c.stats.Keyspace.Hits++
 		c.calls.finish(call, c.replies.encodeString(call.answer, call.piece, m.Value))
 	case m.Error == proto.StorageNotFound && a.split != redis.Whole:
-		c.tally.Keyspace.Misses++
+		c.stats.Keyspace.Misses++
 		w := resp.Writer{V3: c.v3}
 		w.Null()
 		c.calls.finish(call, w.B)
@@ -56,7 +56,7 @@ func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 }
 
 // getAsCommand returns the Redis command that reads a string for an answer, and its Call.turn.
-func getAsCommand(a *answer, name []byte) (proto.RedisRequest, func(*Call, []byte) ([]byte, bool)) {
+func getAsCommand(a *pendingReply, name []byte) (proto.RedisRequest, func(*Call, []byte) ([]byte, bool)) {
 	if a.split == redis.Whole {
 		return proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte("get"), name)}, nil
 	}

@@ -24,8 +24,8 @@ type handler struct {
 // handlers is indexed by redis.Command.ID.
 var handlers = make([]handler, len(redis.Commands()))
 
-// handle sets the handlers of the named commands. It is for init functions.
-func handle(byName map[string]handler) {
+// registerHandlers sets the handlers of the named commands. It is for init functions.
+func registerHandlers(byName map[string]handler) {
 	for name, h := range byName {
 		handlers[redis.FindPublic([]byte(name)).ID] = h
 	}
@@ -33,7 +33,7 @@ func handle(byName map[string]handler) {
 
 func init() {
 	search := handler{points: (*points).search}
-	handle(map[string]handler{
+	registerHandlers(map[string]handler{
 		"get":   {run: getString},
 		"copy":  {check: copyStaysInDatabase},
 		"hscan": {run: scanKey},

@@ -24,7 +24,7 @@ var infoSections = []struct {
 	{"Clients", clientsInfo},
 	{"Memory", memoryInfo},
 	{"Persistence", func(c *Conn, text *infoText) {
-		text.field("loading", c.server.loading())
+		text.field("loading", c.server.loadingFlag())
 		text.field("rdb_bgsave_in_progress", 0)
 		text.field("aof_enabled", 1)
 		text.field("aof_rewrite_in_progress", 0)
@@ -43,7 +43,7 @@ var infoSections = []struct {
 	{"Errorstats", errorsInfo},
 	{"Cluster", func(c *Conn, text *infoText) {
 		enabled := 1
-		if c.db.standalone() {
+		if c.db.isStandalone() {
 			enabled = 0
 		}
 		text.field("cluster_enabled", enabled)
@@ -81,12 +81,12 @@ func (t *infoText) bytes(name string, n uint64) {
 func serverInfo(c *Conn, text *infoText) {
 	up := int64(time.Since(processStart).Seconds())
 	text.field("redis_version", Version)
-	text.field("redis_mode", c.mode())
+	text.field("redis_mode", c.serverMode())
 	text.field("arch_bits", strconv.IntSize)
 	text.field("pegasus_version", c.server.Release)
 	text.field("process_id", os.Getpid())
 	text.field("run_id", c.server.Self)
-	if c.sentinelPort {
+	if c.onSentinelPort {
 		text.field("tcp_port", c.server.Sentinel.Port)
 	} else {
 		text.field("tcp_port", c.server.Port)
@@ -190,7 +190,7 @@ func info(c *Conn, cmd *command) verdict {
 			r.collected()
 		}
 	}
-	if asksFor(r.words, "Keyspace") && !cmd.queued {
+	if asksFor(r.words, "Keyspace") && !cmd.inTransaction {
 		return countKeys(c, begin)
 	}
 	begin()(nil)
@@ -213,7 +213,7 @@ func (r *infoRequest) collectStats() {
 	}
 	r.ask(&inspect.Query{Stats: true}, func(reports []inspect.Report) {
 		if r.everywhere {
-			r.text.stats = r.conn.tally.Server.ClusterSum(reports)
+			r.text.stats = r.conn.stats.Server.ClusterSum(reports)
 		} else {
 			r.text.stats = inspect.Sum(reports)
 		}
@@ -239,7 +239,7 @@ func resetStats(c *Conn, cmd *command) verdict {
 	if c.host.(broker).Restricted() {
 		return "NOPERM only an administrator may reset the statistics"
 	}
-	return c.inquire(cmd, "config resetstat", (*database).oneServer, func(in *inquiry) {
+	return c.inquire(cmd, "config resetstat", (*database).appearsAsOneServer, func(in *inquiry) {
 		in.change(&inspect.Query{ResetStats: true}, okReply, nil)
 	})
 }

@@ -34,13 +34,13 @@ type Inspector interface {
 // seesAllServers reports whether CLIENT LIST and INFO cover the cluster. During an upgrade they
 // cover one server, as in earlier releases.
 func (c *Conn) seesAllServers() bool {
-	return c.db.oneServer() && c.server.hasVersion(clusterversion.Inquiries)
+	return c.db.appearsAsOneServer() && c.server.hasVersion(clusterversion.Inquiries)
 }
 
 // inquiryWaits reports whether a command that describes the server must be postponed, until it can
 // see the effects of earlier commands and knows which servers to ask.
 func (c *Conn) inquiryWaits(cmd *command) bool {
-	return !cmd.queued && (!c.replies.idle() || !c.db.knowsLayout() && c.await(routingTimeout))
+	return !cmd.inTransaction && (!c.replies.isEmpty() || !c.db.knowsLayout() && c.awaitMetadata(routingTimeout))
 }
 
 // inquiry is a command that waits for reports. The connection processes no other command
@@ -52,7 +52,7 @@ type inquiry struct {
 }
 
 func (c *Conn) newInquiry(everywhere bool) *inquiry {
-	c.publish()
+	c.publishState()
 	return &inquiry{conn: c, everywhere: everywhere, answer: c.replyLater()}
 }
 
@@ -112,10 +112,10 @@ func (in *inquiry) change(q *inspect.Query, expected []byte, applied func([]insp
 
 // respondNow runs or queues a subcommand that handler.respond answers.
 func respondNow(c *Conn, cmd *command) verdict {
-	if cmd.queued {
+	if cmd.inTransaction {
 		return queueLocal(c, cmd)
 	}
-	c.say(func(w *resp.Writer) { cmd.handler.respond(c, cmd.words, w) })
+	c.replyWith(func(w *resp.Writer) { cmd.handler.respond(c, cmd.words, w) })
 	return proceed
 }
 

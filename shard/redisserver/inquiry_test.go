@@ -88,8 +88,8 @@ func (f *fleet) connect(server int, user string) *fleetClient {
 	c := &fleetClient{loginHost: &loginHost{fakeHost: base, user: user}, fleet: f, server: server}
 	f.clients, c.hub.Loop = append(f.clients, c), hubLoop{base}
 	c.conn = New(f.conn.server, c, int64(len(f.clients)), 1)
-	c.conn.db.use(1, proto.LayoutSingle)
-	c.conn.publish()
+	c.conn.db.switchTo(1, proto.LayoutSingle)
+	c.conn.publishState()
 	return c
 }
 

@@ -50,7 +50,7 @@ func (q *invalidations) add(v invalidation) {
 	if c.closed {
 		return
 	}
-	v.after, v.bytes = c.replies.first+uint64(c.replies.size()), invalidationBytes
+	v.after, v.bytes = c.replies.headNumber+uint64(c.replies.size()), invalidationBytes
 	for _, key := range v.keys {
 		v.bytes += invalidationBytes + len(key)
 	}
@@ -69,7 +69,7 @@ func (q *invalidations) clear() {
 // release sends the invalidations that are due. It must not be called while a reply is written.
 func (q *invalidations) release() {
 	c, n := q.conn, 0
-	for ; n < len(q.held) && (q.held[n].after <= c.replies.first || c.Blocked()); n++ {
+	for ; n < len(q.held) && (q.held[n].after <= c.replies.headNumber || c.Blocked()); n++ {
 		if q.forward == nil && !q.write(&q.held[n]) {
 			break
 		}
@@ -99,7 +99,7 @@ func (q *invalidations) releaseLater() {
 // write adds an invalidation to the output, and reports whether the output was ready for it.
 func (q *invalidations) write(v *invalidation) bool {
 	c := q.conn
-	if !c.replies.idle() && c.replies.at(c.replies.first).streaming || c.host.(broker).Unsent() >= maxUnsentInvalidations {
+	if !c.replies.isEmpty() && c.replies.at(c.replies.headNumber).isStreaming || c.host.(broker).Unsent() >= maxUnsentInvalidations {
 		return false
 	}
 	c.host.SetOut(q.encode(c.host.Out(), v))

@@ -21,7 +21,7 @@ func dbsize(c *Conn, _ *command) verdict {
 	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
 			total = 0
-			return c.db.listed(m)
+			return c.db.coveredPartitions(m)
 		},
 		request: func(from []byte) [][]byte {
 			if c.server.hasVersion(clusterversion.KeyCounts) {
@@ -135,7 +135,7 @@ func (k *keyCount) advance(m *route.Map, keys int, next []byte) (completed bool)
 // countKeys counts the keys of the numbered databases. A table that cannot be read has the count 0.
 // Unless the command is postponed, it calls begin for the function that takes the counts.
 func countKeys(c *Conn, begin func() (done func(keys []int))) verdict {
-	if !c.replies.idle() {
+	if !c.replies.isEmpty() {
 		return postpone
 	}
 	listing, ready := c.recentListing()
@@ -151,7 +151,7 @@ func countKeys(c *Conn, begin func() (done func(keys []int))) verdict {
 		view := tables[db].View()
 		unknown = unknown || view.Map == nil && view.Gone == proto.ErrOK
 	}
-	if unknown && c.await(routingTimeout) {
+	if unknown && c.awaitMetadata(routingTimeout) {
 		return postpone
 	}
 	done, keys, left := begin(), make([]int, len(tables)), len(tables)
@@ -218,7 +218,7 @@ func (r *countRun) request() {
 	outdated := false
 	call.aim = func(m *route.Map) (reply []byte) {
 		if outdated = m != r.routing && (m.App != r.app || !slices.Equal(m.Serving(), r.serving)); outdated {
-			return []byte(tableReplaced)
+			return []byte(tableReplacedReply)
 		}
 		c.direct(call, m, m.Share(r.part))
 		return nil
@@ -321,7 +321,7 @@ func (r *countRun) end() {
 	mean := r.mean()
 	for _, part := range r.serving {
 		switch {
-		case !r.conn.server.lists(r.table, r.routing, part):
+		case !r.conn.server.coversPartition(r.table, r.routing, part):
 		case r.counts[part] != notCounted:
 			total += r.counts[part]
 		case r.estimates && !r.single:

@@ -91,7 +91,7 @@ func killClients(c *Conn, cmd *command) verdict {
 	if c.host.(broker).Restricted() {
 		k.filter.User = &user
 	}
-	return c.inquire(cmd, "client kill", (*database).oneServer, func(in *inquiry) {
+	return c.inquire(cmd, "client kill", (*database).appearsAsOneServer, func(in *inquiry) {
 		in.ask(&inspect.Query{Clients: &k.filter}, func(reports []inspect.Report) { k.kill(in, listed(reports)) })
 	})
 }
@@ -119,7 +119,7 @@ func (k *killRequest) kill(in *inquiry, victims []inspect.ListedClient) {
 		}
 		c.host.AuditKill(k.text, "ok", strings.TrimSpace(fmt.Sprintf("killed %d %s", killed, strings.Join(named, " "))))
 		if self > 0 && !c.closed {
-			c.end(errKilled)
+			c.closeAfterReplies(errKilled)
 		}
 		return k.reply(killed)
 	})

@@ -38,10 +38,10 @@ type largeCommand struct {
 func (l *largeCommands) execute(cmd *command) verdict {
 	c, bytes := l.conn, len(cmd.raw)+largeWordBytes*len(cmd.words)
 	if bytes > membudget.Little && c.hasTooLargeValue(cmd) {
-		return tooLarge
+		return commandTooLarge
 	}
 	// Transactions have memory of their own.
-	if bytes <= membudget.Little || cmd.queued || cmd.handler.respond != nil && !cmd.onPoints {
+	if bytes <= membudget.Little || cmd.inTransaction || cmd.handler.respond != nil && !cmd.usesGeoIndex {
 		return c.execute(cmd)
 	}
 	switch {
@@ -49,7 +49,7 @@ func (l *largeCommands) execute(cmd *command) verdict {
 		bytes, l.granted = l.granted, 0
 	case l.expired:
 		return redis.NoMemory
-	case cmd.blocks: // it could keep the overdraft for ever
+	case cmd.mayBlock: // it could keep the overdraft for ever
 		if !l.memory.ResizeWithin(l.memory.Held() + bytes) {
 			return redis.NoMemory
 		}
@@ -65,7 +65,7 @@ func (l *largeCommands) execute(cmd *command) verdict {
 	l.starting = true
 	v := c.execute(cmd)
 	l.starting, l.staging = false, staging{}
-	l.running = append(l.running, largeCommand{bytes, c.replies.first + uint64(c.replies.size())})
+	l.running = append(l.running, largeCommand{bytes, c.replies.headNumber + uint64(c.replies.size())})
 	l.release()
 	return v
 }
@@ -97,7 +97,7 @@ func (l *largeCommands) retry() {
 		return
 	}
 	l.wanted = 0
-	c.unstall()
+	c.resumeInput()
 }
 
 // consumed is called after each command, which may have been refused after its wait.
@@ -110,7 +110,7 @@ func (l *largeCommands) consumed() {
 
 // release returns the memory of the commands that are answered.
 func (l *largeCommands) release() {
-	for len(l.running) > 0 && l.running[0].end <= l.conn.replies.first {
+	for len(l.running) > 0 && l.running[0].end <= l.conn.replies.headNumber {
 		l.free(l.running[0].bytes)
 		l.running = l.running[1:]
 	}

@@ -12,7 +12,7 @@ import (
 
 func init() {
 	subs := subcommands{"latest": {}, "history": {1, 1}, "reset": {0, math.MaxInt}, "histogram": {0, math.MaxInt}, "help": {}}
-	handle(map[string]handler{"latency": {check: subs.check, run: latency, queue: latency, respond: latencyConstants}})
+	registerHandlers(map[string]handler{"latency": {check: subs.check, run: latency, queue: latency, respond: latencyConstants}})
 }
 
 func latencyConstants(_ *Conn, words [][]byte, w *resp.Writer) {
@@ -44,7 +44,9 @@ func latency(c *Conn, cmd *command) verdict {
 	for _, word := range cmd.words[2:] {
 		names = append(names, string(word))
 	}
-	everywhere := func(d *database) bool { return d.oneServer() && c.server.hasVersion(clusterversion.ClusterLatency) }
+	everywhere := func(d *database) bool {
+		return d.appearsAsOneServer() && c.server.hasVersion(clusterversion.ClusterLatency)
+	}
 	return c.inquire(cmd, "latency", everywhere, func(in *inquiry) {
 		in.ask(&inspect.Query{Latency: true}, func(reports []inspect.Report) {
 			events := latencyEvents(reports, names)

@@ -39,18 +39,18 @@ const (
 // a time, because a command that builds its reply later runs alone.
 type replyRoom struct {
 	membudget.Reservation
-	earlier int    // bytes of the elements of an EXEC that the port has built so far
-	refusal string // the reason for the latest refusal
+	execBytes int    // bytes of the elements of an EXEC that the port has built so far
+	refusal   string // the reason for the latest refusal
 }
 
 // Grow implements resp.Room.
 func (r *replyRoom) Grow(bytes int) (granted int) {
-	if r.earlier+bytes > keystore.MaxReply {
+	if r.execBytes+bytes > keystore.MaxReply {
 		r.refusal = replyTooLarge
 		return 0
 	}
 	r.refusal = noReplyMemory
-	return min(r.Reservation.Grow(r.earlier+bytes), keystore.MaxReply) - r.earlier
+	return min(r.Reservation.Grow(r.execBytes+bytes), keystore.MaxReply) - r.execBytes
 }
 
 // newReply returns the writer for a reply whose size depends on the request or on the server's
@@ -69,16 +69,16 @@ func (c *Conn) endReply(w *resp.Writer) []byte {
 	return w.B
 }
 
-// settleReply ends the reservation of a reply that is complete, and counted as output or as queued.
-func (c *Conn) settleReply() {
-	if c.room.Held() > 0 && c.alone == 0 {
+// releaseReplyRoom ends the reservation of a reply that is complete, and counted as output or as queued.
+func (c *Conn) releaseReplyRoom() {
+	if c.room.Held() > 0 && c.exclusiveCommands == 0 {
 		c.host.CountOutput()
 		c.room.Release()
 	}
 }
 
-// followTenant gives the connection's memory to its user within its selected table.
-func (c *Conn) followTenant() {
+// updateMemoryOwner gives the connection's memory to its user within its selected table.
+func (c *Conn) updateMemoryOwner() {
 	name := fairshare.Name{User: c.host.User(), Selected: c.db.table.Name}
 	if c.owner.Name() != name {
 		c.owner.MoveTo(c.server.Memory.Owners().Clients(name.User, name.Selected))

@@ -35,7 +35,7 @@ func (h *countingHost) Queued(bytes int) {
 
 func TestLongListIsSentAsItsPartsArrive(t *testing.T) {
 	const failure = "-ERR failed\r\n"
-	value := fmt.Sprintf("$%d\r\n%s\r\n", streamBytes/2, strings.Repeat("v", streamBytes/2))
+	value := fmt.Sprintf("$%d\r\n%s\r\n", streamingThreshold/2, strings.Repeat("v", streamingThreshold/2))
 	for name, c := range map[string]struct {
 		failing int
 		want    string
@@ -45,8 +45,8 @@ func TestLongListIsSentAsItsPartsArrive(t *testing.T) {
 		"late error":  {6, "*8\r\n" + strings.Repeat(value, 6) + failure + value},
 	} {
 		h := &countingHost{fakeHost: new(fakeHost)}
-		q := replyQueue{host: h, tally: &tally{Loop: h.Inspection()}}
-		number := q.add(answer{left: 8, split: redis.List, parts: make([][]byte, 8)})
+		q := replyQueue{host: h, stats: &statsRecorder{Loop: h.Inspection()}}
+		number := q.add(pendingReply{missingParts: 8, split: redis.List, parts: make([][]byte, 8)})
 		q.addReady([]byte("+PONG\r\n"))
 		for _, part := range []int{1, 0, 3, 2, 5, 4, 7, 6} {
 			text := value
@@ -150,7 +150,7 @@ func TestReadWaitsForMemoryWhileOtherRepliesDrain(t *testing.T) {
 		t.Fatalf("while replies drain: %q", h.out)
 	}
 	refuseFor(3*RequestTimeout, false)
-	if string(h.out) != unavailable {
+	if string(h.out) != unavailableReply {
 		t.Errorf("while nothing drains: %q", h.out)
 	}
 }

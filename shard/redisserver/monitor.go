@@ -16,7 +16,7 @@ import (
 	"pegasus/shard/internal/redis/inspect"
 )
 
-func init() { handle(map[string]handler{"monitor": {run: startMonitor}}) }
+func init() { registerHandlers(map[string]handler{"monitor": {run: startMonitor}}) }
 
 const (
 	// maxMonitors limits the monitors of a user on a server, because each polls all loops.
@@ -50,7 +50,7 @@ type monitor struct {
 
 func startMonitor(c *Conn, cmd *command) verdict {
 	if c.monitor != nil {
-		c.sayText(okReply)
+		c.replyEncoded(okReply)
 		return proceed
 	}
 	m, others := &monitor{conn: c, id: rand.Int64(), user: c.host.User(), heardAt: map[int64]int64{}}, 0
@@ -62,9 +62,9 @@ func startMonitor(c *Conn, cmd *command) verdict {
 	if others >= maxMonitors {
 		return verdict(fmt.Sprintf("ERR a user may have %d monitors on a server", maxMonitors))
 	}
-	return c.inquire(cmd, "monitor", (*database).oneServer, func(in *inquiry) {
+	return c.inquire(cmd, "monitor", (*database).appearsAsOneServer, func(in *inquiry) {
 		c.monitor, m.everywhere = m, in.everywhere
-		c.publish()
+		c.publishState()
 		begin := func() { m.poll(func() { in.answer(okReply) }) }
 		if !c.host.(broker).Restricted() {
 			begin()
@@ -86,7 +86,9 @@ func startMonitor(c *Conn, cmd *command) verdict {
 	})
 }
 
-func (m *monitor) ended() bool { return m.conn.monitor != m || m.conn.closed || m.conn.ending != nil }
+func (m *monitor) ended() bool {
+	return m.conn.monitor != m || m.conn.closed || m.conn.closeReason != nil
+}
 
 func (m *monitor) tables() (names []string) {
 	for name, readable := range m.readable {
@@ -166,14 +168,14 @@ func (m *monitor) poll(answered func()) {
 // show sends the commands of a poll to the client, and returns the pause before the next poll.
 func (m *monitor) show(reports []inspect.Report) (pause time.Duration) {
 	c, out := m.conn, m.conn.subscriber()
-	if !c.replies.idle() { // the loops keep the commands, which are thus not confirmed
+	if !c.replies.isEmpty() { // the loops keep the commands, which are thus not confirmed
 		return busyPoll
 	}
 	lines, more, overrun := m.confirm(reports)
 	slices.SortStableFunc(lines, func(a, b inspect.Line) int { return cmp.Compare(a.At, b.At) })
 	for _, line := range lines {
 		if !out.takes(len(line.Text)) {
-			overrun = c.ending == nil
+			overrun = c.closeReason == nil
 			break
 		}
 		c.host.SetOut(append(c.host.Out(), line.Text...))
@@ -224,7 +226,7 @@ func (c *Conn) record(cmd *redis.Command, words [][]byte) {
 	if cmd.Route != redis.ToConnection {
 		origin.Table = c.db.table.Name
 	}
-	c.tally.Record(origin, func() inspect.Line {
+	c.stats.Record(origin, func() inspect.Line {
 		at := c.host.Time().UnixMicro()
 		text := fmt.Appendf(nil, "+%d.%06d [%d %s]", at/1e6, at%1e6, c.db.number, c.host.Address())
 		return inspect.Line{At: at, Text: string(append(appendMonitored(text, cmd, words), "\r\n"...))}

@@ -18,7 +18,7 @@ const (
 	// settingPause is how often CONFIG SET asks a partition that lacks the new value.
 	settingPause = 10 * time.Millisecond
 
-	settingDelayed = "-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"
+	settingDelayedReply = "-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"
 )
 
 // tableConfigurer is a Host that can change the settings of tables.
@@ -39,9 +39,9 @@ func configure(c *Conn, cmd *command) verdict {
 	switch {
 	case sub == "resetstat" && len(words) == 2:
 		return resetStats(c, cmd)
-	case !sets && !gets, cmd.queued:
+	case !sets && !gets, cmd.inTransaction:
 		return respondNow(c, cmd)
-	case !c.replies.idle():
+	case !c.replies.isEmpty():
 		return postpone
 	case sets:
 		return setNotifications(c, &command{Command: cmd.Command, words: cloneWords(words)})
@@ -93,7 +93,7 @@ func setNotifications(c *Conn, cmd *command) verdict {
 				s.await(0)
 				return
 			}
-			s.reply(c.refuse(cmd, verdict(err.Error())))
+			s.reply(c.refusalReply(cmd, verdict(err.Error())))
 		})
 	})
 	return proceed
@@ -111,7 +111,7 @@ func (s *settingChange) await(part int32) {
 		case has:
 			s.await(part + 1)
 		case c.host.Now() > s.until:
-			s.reply([]byte(settingDelayed))
+			s.reply([]byte(settingDelayedReply))
 		default:
 			c.host.After(settingPause, func() { s.await(part) })
 		}
@@ -135,8 +135,8 @@ func (s *settingChange) ask(part int32, done func(has bool)) {
 		if failure == nil && !letters.IsString() {
 			failure = errorText(proto.ErrHandlerNotFound)
 		}
-		if s.until != 0 && string(failure) == timedOut { // which would mean "not executed"
-			failure = []byte(settingDelayed)
+		if s.until != 0 && string(failure) == timedOutReply { // which would mean "not executed"
+			failure = []byte(settingDelayedReply)
 		}
 		has := string(letters.Text) == s.letters
 		c.host.After(0, func() {

@@ -10,19 +10,19 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 	// A value that is read before WATCH takes effect may change unnoticed, and a read or WATCH in
 	// flight must not see a later write.
 	waits := c.watching > 0
-	if cmd.at.Spread {
+	if cmd.placement.Spread {
 		cmd.EachKey(cmd.words, func(i int) bool {
 			hash := proto.KeyHash(c.db.layout.HashKey(cmd.words[i]))
-			waits = waits || cmd.write && c.calls.reading(hash) || !cmd.write && c.calls.readWaits(hash)
+			waits = waits || cmd.isWrite && c.calls.reading(hash) || !cmd.isWrite && c.calls.readWaits(hash)
 			return !waits
 		})
 		return waits
 	}
-	if !cmd.write {
-		return waits || c.calls.identifies && c.calls.readWaits(proto.KeyHash(cmd.at.Hash))
+	if !cmd.isWrite {
+		return waits || c.calls.identifies && c.calls.readWaits(proto.KeyHash(cmd.placement.Hash))
 	}
-	hash := proto.KeyHash(cmd.at.Hash)
-	mayWriteKeys := cmd.at.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys
+	hash := proto.KeyHash(cmd.placement.Hash)
+	mayWriteKeys := cmd.placement.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys
 	return waits || mayWriteKeys && c.calls.reading(hash) ||
 		cmd.Has(redis.Announces) && c.stores.unanswered(hash, &c.replies)
 }
@@ -57,7 +57,7 @@ func (s *stores) addSpread(number uint64) {
 func (s *stores) changeTable() { s[1] = s[0] }
 
 // anyUnanswered reports whether any write is unanswered.
-func (s *stores) anyUnanswered(replies *replyQueue) bool { return s[0].end > replies.first }
+func (s *stores) anyUnanswered(replies *replyQueue) bool { return s[0].end > replies.headNumber }
 
 // unanswered reports whether a write with a hash other than the given one is unanswered.
 func (s *stores) unanswered(hash uint64, replies *replyQueue) bool {
@@ -65,5 +65,5 @@ func (s *stores) unanswered(hash uint64, replies *replyQueue) bool {
 	if latest.hash == hash {
 		latest = &s[1]
 	}
-	return latest.end > replies.first
+	return latest.end > replies.headNumber
 }

@@ -139,7 +139,7 @@ func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 		}
 		return resp, nil
 	}
-	server := &Server{Limits: timelimit.Default(), Routes: routes.New(life, ask), Tables: tables, Most: 1000, MaxBytes: 1 << 20}
+	server := &Server{Limits: timelimit.Default(), Routes: routes.New(life, ask), Tables: tables, MaxPendingCommands: 1000, MaxBytes: 1 << 20}
 	t.Cleanup(func() {
 		end()
 		server.Routes.Wait()
@@ -304,7 +304,7 @@ func (h *fakeHost) run(input []byte) {
 			}
 			input = input[n:]
 		}
-		if len(input) == 0 && h.conn.replies.idle() || h.closed != nil {
+		if len(input) == 0 && h.conn.replies.isEmpty() || h.closed != nil {
 			return
 		}
 		h.step()

@@ -47,7 +47,7 @@ type heldMessage struct {
 
 // unread returns the size of the output that the client has yet to read.
 func (s *subscriber) unread() int {
-	for len(s.held) > 0 && s.held[0].answer < s.conn.replies.first {
+	for len(s.held) > 0 && s.held[0].answer < s.conn.replies.headNumber {
 		s.heldBytes, s.held = s.heldBytes-s.held[0].size, s.held[1:]
 	}
 	bytes := s.Unsent() + s.heldBytes
@@ -79,7 +79,7 @@ func (s *subscriber) watchOutbox() {
 	s.watched = true
 	s.conn.host.After(outboxInterval, func() {
 		s.watched = false
-		if s.conn.closed || s.conn.ending != nil {
+		if s.conn.closed || s.conn.closeReason != nil {
 			return
 		}
 		s.reserve(s.unread())
@@ -92,7 +92,7 @@ func (s *subscriber) watchOutbox() {
 
 // Ready implements pubsub.Client.
 func (s *subscriber) Ready(size int) bool {
-	if s.conn.ending != nil {
+	if s.conn.closeReason != nil {
 		return true
 	}
 	unread, now := s.unread(), s.conn.host.Now()
@@ -110,7 +110,7 @@ func (s *subscriber) Ready(size int) bool {
 // is disconnected.
 func (s *subscriber) takes(size int) bool {
 	switch unread := s.unread(); {
-	case s.conn.ending != nil:
+	case s.conn.closeReason != nil:
 	case unread > maxUnsentMessages:
 		s.disconnect(errSlowSubscriber)
 	case s.reserve(unread + size):

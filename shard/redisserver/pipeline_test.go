@@ -31,8 +31,8 @@ func newLoginHost(t *testing.T, seed uint64) *loginHost {
 
 func (h *loginHost) allowPointsAndFlush() {
 	server := h.conn.server
-	server.Tables, server.Flush = server.Tables[:3], true
-	server.Indexes, server.Layout = map[string]string{"points": "index"}, geoindex.Default
+	server.Tables, server.AllowFlush = server.Tables[:3], true
+	server.Indexes, server.GeoLayout = map[string]string{"points": "index"}, geoindex.Default
 }
 
 func (h *loginHost) User() string     { return h.user }

@@ -27,7 +27,7 @@ func (p *points) writeStrings(cmd *redis.Command, words [][]byte) verdict {
 			parts = append(parts, append([][]byte{words[0]}, part...))
 		}
 	}
-	a := answer{split: cmd.Split, parts: make([][]byte, len(parts))}
+	a := pendingReply{split: cmd.Split, parts: make([][]byte, len(parts))}
 	return p.writeAll(parts, func(t *geoindex.Tables, i int) (err error) {
 		_, a.parts[i], err = p.writeString(t, parts[i], cmd.Points)
 		return err
@@ -35,7 +35,7 @@ func (p *points) writeStrings(cmd *redis.Command, words [][]byte) verdict {
 		if cmd.Split == redis.Whole {
 			return a.parts[0]
 		}
-		return merge(&a, p.conn.v3)
+		return mergeParts(&a, p.conn.v3)
 	})
 }
 
@@ -58,7 +58,7 @@ func (p *points) add(_ *redis.Command, words [][]byte) verdict {
 		} else if problem != "" {
 			continue
 		}
-		set := [][]byte{[]byte("set"), place[2], p.conn.server.Layout.Value(at)}
+		set := [][]byte{[]byte("set"), place[2], p.conn.server.GeoLayout.Value(at)}
 		if a.NX {
 			set = append(set, []byte("nx"))
 		} else if a.XX {

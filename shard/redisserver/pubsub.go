@@ -101,7 +101,7 @@ func unsubscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		w := resp.Writer{V3: c.v3}
 		c.subscriber().unsubscribe(kind, texts(cmd.words[1:]), &w)
-		c.sayText(w.B)
+		c.replyEncoded(w.B)
 		return proceed
 	}
 }
@@ -130,7 +130,7 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 		reply(w.B)
 		c.announceMissedSwitch()
 	}
-	if c.sentinelPort || c.server.Sentinel.covers(kind, names) {
+	if c.onSentinelPort || c.server.Sentinel.covers(kind, names) {
 		answer(nil, c.replyLater())
 	} else {
 		c.withReadPermission(answer)
@@ -197,7 +197,7 @@ func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte
 	if !s.takes(len(name) + len(channel) + len(payload)) {
 		return false
 	}
-	w, now := resp.Writer{V3: c.v3}, c.replies.idle() || c.blocked != nil
+	w, now := resp.Writer{V3: c.v3}, c.replies.isEmpty() || c.blocked != nil
 	if now {
 		w.B = c.host.Out()
 	}
@@ -214,7 +214,7 @@ func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte
 	if now {
 		c.host.SetOut(w.B)
 	} else {
-		s.held = append(s.held, heldMessage{c.replies.add(answer{text: w.B}), len(w.B)})
+		s.held = append(s.held, heldMessage{c.replies.add(pendingReply{text: w.B}), len(w.B)})
 		s.heldBytes += len(w.B)
 	}
 	return true
@@ -224,7 +224,7 @@ func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte
 func (s *subscriber) Revoked() { s.disconnect(errRevoked) }
 
 func (s *subscriber) disconnect(why error) {
-	s.conn.ending = why
+	s.conn.closeReason = why
 	s.Abort(why)
 }
 
@@ -320,7 +320,7 @@ func (c *Conn) queryReply(q *pubsub.Query, r *pubsub.Result) []byte {
 	names := slices.Compact(slices.Sorted(slices.Values(r.Names)))
 	switch {
 	case r.Incomplete && r.Behind:
-		return []byte(overloaded)
+		return []byte(overloadedReply)
 	case r.Incomplete:
 		w.Error("ERR matching the channels against this pattern takes too long")
 	case q.Kind == pubsub.Pattern:

@@ -11,13 +11,13 @@ type auditor interface {
 	Audit(command, table, outcome string)
 }
 
-// refuse returns the reply for a verdict, and audits it if it denies a permission. Every refusal
+// refusalReply returns the reply for a verdict, and audits it if it denies a permission. Every refusal
 // that the port decides passes here, so a new one needs only the right error code. Primaries and
 // logins audit theirs.
-func (c *Conn) refuse(cmd *command, v verdict) []byte {
+func (c *Conn) refusalReply(cmd *command, v verdict) []byte {
 	a, audits := c.host.(auditor)
-	if audits && v.denies() {
-		action, targets := c.auditedAs(cmd)
+	if audits && v.isPermissionDenial() {
+		action, targets := c.auditRecord(cmd)
 		for _, target := range targets {
 			a.Audit(action, target, "refused")
 		}
@@ -27,13 +27,13 @@ func (c *Conn) refuse(cmd *command, v verdict) []byte {
 	return w.B
 }
 
-func (v verdict) denies() bool {
+func (v verdict) isPermissionDenial() bool {
 	return strings.HasPrefix(string(v), "NOPERM ") || strings.HasPrefix(string(v), "NOAUTH ") || v == flushDisabled
 }
 
-// auditedAs describes a command for the audit log. It leaves out all words that may be data or a
+// auditRecord describes a command for the audit log. It leaves out all words that may be data or a
 // password, and those of a client that has yet to authenticate.
-func (c *Conn) auditedAs(cmd *command) (action string, targets []string) {
+func (c *Conn) auditRecord(cmd *command) (action string, targets []string) {
 	if cmd.Command == nil {
 		return "unknown command", []string{""}
 	}

@@ -14,7 +14,7 @@ import (
 // The shell's set_layout replaces a table by one with other hash keys. A request that was built
 // before then is built again, or refused, before it is sent to the new table.
 
-const tableReplaced = "-TRYAGAIN the table was replaced while the command ran\r\n"
+const tableReplacedReply = "-TRYAGAIN the table was replaced while the command ran\r\n"
 
 // placeAll locates the keys of encoded commands that the connection has accepted before. It also
 // returns the last command.
@@ -30,12 +30,12 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 		if last.Command == nil {
 			continue
 		}
-		last.at, _ = last.Place(layout, last.words)
-		if all.Keys == 0 && last.at.Keys > 0 {
-			all.Hash = bytes.Clone(last.at.Hash)
+		last.placement, _ = last.Place(layout, last.words)
+		if all.Keys == 0 && last.placement.Keys > 0 {
+			all.Hash = bytes.Clone(last.placement.Hash)
 		}
-		all.Keys += last.at.Keys
-		all.Spread = all.Spread || !last.at.Within(all.Hash)
+		all.Keys += last.placement.Keys
+		all.Spread = all.Spread || !last.placement.Within(all.Hash)
 	}
 	return all, last
 }
@@ -44,7 +44,7 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 // instead.
 func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	c := l.conn
-	if call.layout == layout || call.index != nil { // geo tables have no layout
+	if call.layout == layout || call.geoIndex != nil { // geo tables have no layout
 		return true
 	}
 	// It was ordered among the earlier calls by other hash keys, so it waits for them. A lookup
@@ -87,14 +87,14 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	case req.Together || cmd.Split == redis.Whole:
 		l.finish(call, []byte("-"+redis.CrossSlot+"\r\n"))
 	case c.replies.size() > 1 || (len(cmd.words)-1)%cmd.Keys.Step != 0:
-		l.finish(call, []byte(tableReplaced)) // its parts could overtake other commands
+		l.finish(call, []byte(tableReplacedReply)) // its parts could overtake other commands
 	default:
 		in, number := call.scope, call.answer
-		cmd.words, cmd.write, call.handedOver = cloneWords(cmd.words), cmd.Write, true
+		cmd.words, cmd.isWrite, call.handedOver = cloneWords(cmd.words), cmd.Write, true
 		if plantedbug.Is(SkipEndOfSplitCall) {
 			call.turn = nil
 		}
-		l.finish(call, []byte(tableReplaced))
+		l.finish(call, []byte(tableReplacedReply))
 		startParts(c, in, &cmd, number)
 	}
 	return false
@@ -110,7 +110,7 @@ func (l *calls) rejoin(first *Call) bool {
 	}
 	a := c.replies.at(first.answer)
 	started := len(a.parts)
-	if started < 2 || a.left < started || redis.Find(first.words()[0]).Split == redis.Whole { // WATCH
+	if started < 2 || a.missingParts < started || redis.Find(first.words()[0]).Split == redis.Whole { // WATCH
 		return true
 	}
 	wide := c.wide != nil && c.wide.number == first.answer
@@ -133,11 +133,11 @@ func (l *calls) rejoin(first *Call) bool {
 	}
 	if wide {
 		words, c.wide = c.wide.words, nil
-		c.alone--
+		c.exclusiveCommands--
 	}
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
 	for _, part := range others {
-		l.finish(part, []byte(tableReplaced))
+		l.finish(part, []byte(tableReplacedReply))
 	}
 	*l.busyWith(first)--
 	first.Code, first.write, first.turn = proto.CodeRedisRead, write, nil
@@ -146,7 +146,7 @@ func (l *calls) rejoin(first *Call) bool {
 		first.Code, req.Connection = proto.CodeRedisWrite, c.id
 	}
 	first.Args = c.encode(&first.scope, nil, nil, &req)
-	*a = answer{left: 1, write: a.write, muted: a.muted}
+	*a = pendingReply{missingParts: 1, isWrite: a.isWrite, isMuted: a.isMuted}
 	return true
 }
 

@@ -21,73 +21,75 @@ var (
 // replyQueue sends the replies of a connection in command order, however they arrive. Replies are
 // numbered from 0, apart from those that are sent at once.
 type replyQueue struct {
-	host    Host
-	tally   *tally
-	pending []answer // the unsent replies, starting at next
-	next    int
-	first   uint64 // number of pending[next]
-	early   []byte // buffer for the texts of pending replies
-	bulk    []byte // buffer for encoding such a reply
+	host       Host
+	stats      *statsRecorder
+	pending    []pendingReply // the unsent replies, starting at next
+	head       int
+	headNumber uint64 // number of pending[next]
+	textBuffer []byte // buffer for the texts of pending replies
+	bulkBuffer []byte // buffer for encoding such a reply
 
 	// These describe the command that is being started.
-	effect          effect
-	mutes, delivers bool
+	currentEffect                        effect
+	currentIsMuted, currentMayDeliverJob bool
 
-	pipeline pipeline
-	cut      bool // the connection closes in place of the reply cutAt
-	cutAt    uint64
+	pipeline    pipeline
+	isTruncated bool // the connection closes in place of the reply truncatedAt
+	truncatedAt uint64
 }
 
-// answer is a pending reply.
-type answer struct {
-	text  []byte
-	large map[int][]byte // by part, the large strings whose header is in text or parts
-	left  int            // calls still outstanding
-	write bool
-	steps bool // see stepwiseEffect
-	split redis.Split
-	parts [][]byte
-	bytes int // of text and parts, as reported to Host.Queued
+// pendingReply is a pending reply.
+type pendingReply struct {
+	text         []byte
+	largeValues  map[int][]byte // by part, the large strings whose header is in text or parts
+	missingParts int            // calls still outstanding
+	isWrite      bool
+	isStepwise   bool // see stepwiseEffect
+	split        redis.Split
+	parts        [][]byte
+	bytes        int // of text and parts, as reported to Host.Queued
 
-	muted    bool // see replyMode
-	delivers bool // see cache.delays
-	crossed  bool // see awaitsOwnInvalidations
+	isMuted         bool // see replyMode
+	mayDeliverJob   bool // see cache.delays
+	isCrossTagWrite bool // see markCrossTagWrite
 
-	failed    bool // a part is an error
-	streaming bool // its beginning has been sent
-	streamed  int  // parts that have been sent
+	hasFailedPart bool // a part is an error
+	isStreaming   bool // its beginning has been sent
+	streamedParts int  // parts that have been sent
 }
 
-func (q *replyQueue) size() int  { return len(q.pending) - q.next }
-func (q *replyQueue) idle() bool { return q.size() == 0 }
+func (q *replyQueue) size() int     { return len(q.pending) - q.head }
+func (q *replyQueue) isEmpty() bool { return q.size() == 0 }
 
-// drops reports whether a reply will not be sent, because the connection closes before it.
-func (q *replyQueue) drops(number uint64) bool { return q.cut && number >= q.cutAt }
+// willDrop reports whether a reply will not be sent, because the connection closes before it.
+func (q *replyQueue) willDrop(number uint64) bool { return q.isTruncated && number >= q.truncatedAt }
 
-// exhausted reports whether no pending reply is left to send.
-func (q *replyQueue) exhausted() bool { return q.idle() || q.drops(q.first) }
+// isDrained reports whether no pending reply is left to send.
+func (q *replyQueue) isDrained() bool { return q.isEmpty() || q.willDrop(q.headNumber) }
 
-func (q *replyQueue) at(number uint64) *answer { return &q.pending[q.next+int(number-q.first)] }
+func (q *replyQueue) at(number uint64) *pendingReply {
+	return &q.pending[q.head+int(number-q.headNumber)]
+}
 
 // add queues a reply that cannot be sent yet, and returns its number.
-func (q *replyQueue) add(a answer) uint64 {
-	if q.effect != noEffect && a.left > 0 {
-		a.write, a.steps, q.effect = true, q.effect == stepwiseEffect, noEffect
-		q.pipeline.writes++
+func (q *replyQueue) add(a pendingReply) uint64 {
+	if q.currentEffect != noEffect && a.missingParts > 0 {
+		a.isWrite, a.isStepwise, q.currentEffect = true, q.currentEffect == stepwiseEffect, noEffect
+		q.pipeline.pendingWrites++
 	}
-	if a.left > 0 {
-		a.muted, a.delivers = q.mutes, q.delivers && !q.mutes
+	if a.missingParts > 0 {
+		a.isMuted, a.mayDeliverJob = q.currentIsMuted, q.currentMayDeliverJob && !q.currentIsMuted
 	}
 	q.pending = append(q.pending, a)
-	return q.first + uint64(q.size()) - 1
+	return q.headNumber + uint64(q.size()) - 1
 }
 
 // reserve is add for a reply that fill completes with one call.
-func (q *replyQueue) reserve() uint64 { return q.add(answer{left: 1}) }
+func (q *replyQueue) reserve() uint64 { return q.add(pendingReply{missingParts: 1}) }
 
 // buffer returns the buffer to which a reply is appended for addReady.
 func (q *replyQueue) buffer() []byte {
-	if q.idle() && !q.mutes {
+	if q.isEmpty() && !q.currentIsMuted {
 		return q.host.Out()
 	}
 	return nil
@@ -95,107 +97,107 @@ func (q *replyQueue) buffer() []byte {
 
 // addReady sends or queues a complete reply.
 func (q *replyQueue) addReady(buffer []byte) {
-	if q.idle() {
+	if q.isEmpty() {
 		q.host.SetOut(buffer)
 	} else {
-		q.count(q.at(q.add(answer{text: buffer})), len(buffer))
+		q.countBytes(q.at(q.add(pendingReply{text: buffer})), len(buffer))
 	}
 }
 
 // fill takes the reply to a part of a command.
 func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
-	if q.drops(number) {
+	if q.willDrop(number) {
 		return
 	}
 	a := q.at(number)
-	if closes(text, a.steps) {
-		q.cut, q.cutAt, q.pipeline.executed = true, number, true
+	if hasUnknownOutcome(text, a.isStepwise) {
+		q.isTruncated, q.truncatedAt, q.pipeline.hasExecutedWrite = true, number, true
 		return
 	}
-	if a.muted {
-		if a.left--; a.write && a.left == 0 {
-			q.pipeline.answered(text)
+	if a.isMuted {
+		if a.missingParts--; a.isWrite && a.missingParts == 0 {
+			q.pipeline.recordWriteReply(text)
 		}
-		q.tally.sent(number, text)
+		q.stats.countReply(number, text)
 		return
 	}
 	if a.split != redis.Whole {
 		q.fillPart(a, part, text, v3)
-		if a.write && a.left == 0 {
-			q.pipeline.answered(a.text)
+		if a.isWrite && a.missingParts == 0 {
+			q.pipeline.recordWriteReply(a.text)
 		}
 		return
 	}
-	if a.write {
-		q.pipeline.answered(text)
+	if a.isWrite {
+		q.pipeline.recordWriteReply(text)
 	}
-	a.left = 0
-	if number == q.first && string(text) != timedOut { // it is sent without a copy
+	a.missingParts = 0
+	if number == q.headNumber && string(text) != timedOutReply { // it is sent without a copy
 		q.sendPart(a, 0, text)
 		return
 	}
-	a.text = q.keep(text)
-	q.count(a, len(text))
+	a.text = q.copyText(text)
+	q.countBytes(a, len(text))
 }
 
-// A list of parts is sent as the parts arrive, once it holds streamBytes or lacks memory. It can
+// A list of parts is sent as the parts arrive, once it holds streamingThreshold or lacks memory. It can
 // then no longer fail as a whole, so errors become its elements.
-const streamBytes = 1 << 20
+const streamingThreshold = 1 << 20
 
-func (q *replyQueue) fillPart(a *answer, part int, text []byte, v3 bool) {
+func (q *replyQueue) fillPart(a *pendingReply, part int, text []byte, v3 bool) {
 	switch list := a.split == redis.List; {
 	case text[0] == '-':
-		a.failed = true
-	case list && a.failed && !a.streaming:
+		a.hasFailedPart = true
+	case list && a.hasFailedPart && !a.isStreaming:
 		text = okReply // the reply is the error, so no value is kept
 	}
-	a.parts[part] = q.keep(text)
-	a.left--
-	q.count(a, len(text))
-	if a.split == redis.List && a == &q.pending[q.next] && !a.streaming && !a.failed && a.left > 0 &&
-		a.bytes > membudget.Guaranteed && (a.bytes > streamBytes || !q.host.MayKeep(0, false)) {
+	a.parts[part] = q.copyText(text)
+	a.missingParts--
+	q.countBytes(a, len(text))
+	if a.split == redis.List && a == &q.pending[q.head] && !a.isStreaming && !a.hasFailedPart && a.missingParts > 0 &&
+		a.bytes > membudget.Guaranteed && (a.bytes > streamingThreshold || !q.host.MayKeep(0, false)) {
 		w := resp.Writer{B: q.host.Out()}
 		w.Array(len(a.parts))
 		q.host.SetOut(w.B)
-		a.streaming = true
+		a.isStreaming = true
 	}
 	switch {
-	case a.streaming:
-		for ; a.streamed < len(a.parts) && a.parts[a.streamed] != nil; a.streamed++ {
-			q.count(a, -len(a.parts[a.streamed]))
-			q.sendPart(a, a.streamed, a.parts[a.streamed])
-			a.parts[a.streamed] = nil
+	case a.isStreaming:
+		for ; a.streamedParts < len(a.parts) && a.parts[a.streamedParts] != nil; a.streamedParts++ {
+			q.countBytes(a, -len(a.parts[a.streamedParts]))
+			q.sendPart(a, a.streamedParts, a.parts[a.streamedParts])
+			a.parts[a.streamedParts] = nil
 		}
-	case a.left > 0:
-	case a.split == redis.List && !a.failed && a.bytes > streamBytes: // flush sends the parts
+	case a.missingParts > 0:
+	case a.split == redis.List && !a.hasFailedPart && a.bytes > streamingThreshold: // flush sends the parts
 		w := resp.Writer{}
 		w.Array(len(a.parts))
 		a.text = w.B
 	default:
-		a.text, a.parts, a.large = merge(a, v3), nil, nil
+		a.text, a.parts, a.largeValues = mergeParts(a, v3), nil, nil
 	}
 }
 
-// count records that an answer holds more or fewer bytes.
-func (q *replyQueue) count(a *answer, bytes int) {
+// countBytes records that an answer holds more or fewer bytes.
+func (q *replyQueue) countBytes(a *pendingReply, bytes int) {
 	if bytes != 0 {
 		a.bytes += bytes
 		q.host.Queued(bytes)
 	}
 }
 
-// out returns the output buffer for some more bytes. Large output doubles, since append would copy
+// outputWithRoom returns the output buffer for some more bytes. Large output doubles, since append would copy
 // it many times.
-func (q *replyQueue) out(bytes int) []byte {
+func (q *replyQueue) outputWithRoom(bytes int) []byte {
 	out := q.host.Out()
-	if len(out) > streamBytes && cap(out)-len(out) < bytes {
+	if len(out) > streamingThreshold && cap(out)-len(out) < bytes {
 		return slices.Grow(out, max(bytes, len(out)))
 	}
 	return out
 }
 
 func (q *replyQueue) send(text []byte) {
-	q.tally.sent(q.first, text)
+	q.stats.countReply(q.headNumber, text)
 	q.write(text)
 }
 
@@ -207,15 +209,15 @@ func (q *replyQueue) write(b []byte) {
 			return
 		}
 	}
-	q.host.SetOut(append(q.out(len(b)), b...))
+	q.host.SetOut(append(q.outputWithRoom(len(b)), b...))
 }
 
 // sendPart sends the text of a part, and the large string that it announces, if any.
-func (q *replyQueue) sendPart(a *answer, part int, text []byte) {
+func (q *replyQueue) sendPart(a *pendingReply, part int, text []byte) {
 	q.send(text)
-	if value := a.large[part]; value != nil {
-		delete(a.large, part)
-		q.count(a, -len(value))
+	if value := a.largeValues[part]; value != nil {
+		delete(a.largeValues, part)
+		q.countBytes(a, -len(value))
 		q.write(value)
 		q.write([]byte("\r\n"))
 	}
@@ -229,33 +231,33 @@ const bulkFraming = 32
 func (q *replyQueue) encodeString(number uint64, part int, value []byte) []byte {
 	switch a := q.at(number); {
 	case largebuf.Is(value):
-		if !a.muted && !a.failed || a.streaming {
-			if a.large == nil {
-				a.large = map[int][]byte{}
+		if !a.isMuted && !a.hasFailedPart || a.isStreaming {
+			if a.largeValues == nil {
+				a.largeValues = map[int][]byte{}
 			}
-			a.large[part] = value
-			q.count(a, len(value))
+			a.largeValues[part] = value
+			q.countBytes(a, len(value))
 		}
 		return fmt.Appendf(nil, "$%d\r\n", len(value))
-	case number == q.first && a.split == redis.Whole && !a.muted:
-		q.host.SetOut(resp.AppendBulk(q.out(len(value)+bulkFraming), value))
+	case number == q.headNumber && a.split == redis.Whole && !a.isMuted:
+		q.host.SetOut(resp.AppendBulk(q.outputWithRoom(len(value)+bulkFraming), value))
 		return nil
 	}
-	encoded := resp.AppendBulk(q.bulk[:0], value)
-	if cap(encoded) <= earlyBytes {
-		q.bulk = encoded
+	encoded := resp.AppendBulk(q.bulkBuffer[:0], value)
+	if cap(encoded) <= textBufferBytes {
+		q.bulkBuffer = encoded
 	}
 	return encoded
 }
 
 // flush sends the replies that are ready, in order. It reports whether the next one is a timeout
 // that waits for the rest of its pipeline.
-func (q *replyQueue) flush() (undecided bool) {
-	for !q.idle() && q.pending[q.next].left == 0 {
-		a := &q.pending[q.next]
-		if string(a.text) == timedOut {
-			reply := q.pipeline.timeoutReply()
-			if undecided = reply == ""; undecided {
+func (q *replyQueue) flush() (deferred bool) {
+	for !q.isEmpty() && q.pending[q.head].missingParts == 0 {
+		a := &q.pending[q.head]
+		if string(a.text) == timedOutReply {
+			reply := q.pipeline.replyForTimeout()
+			if deferred = reply == ""; deferred {
 				break
 			}
 			a.text = []byte(reply)
@@ -264,51 +266,51 @@ func (q *replyQueue) flush() (undecided bool) {
 			q.sendPart(a, 0, a.text)
 		} else {
 			q.send(a.text)
-			if !a.streaming && !a.muted {
+			if !a.isStreaming && !a.isMuted {
 				for i, text := range a.parts {
 					q.sendPart(a, i, text)
 				}
 			}
 		}
-		q.count(a, -a.bytes)
-		*a = answer{}
-		q.next++
-		q.first++
+		q.countBytes(a, -a.bytes)
+		*a = pendingReply{}
+		q.head++
+		q.headNumber++
 	}
 	switch {
-	case q.idle():
-		q.pending, q.next, q.early = q.pending[:0], 0, q.early[:0]
-		if cap(q.pending) > keptAnswers {
+	case q.isEmpty():
+		q.pending, q.head, q.textBuffer = q.pending[:0], 0, q.textBuffer[:0]
+		if cap(q.pending) > maxIdleQueueCapacity {
 			q.pending = nil
 		}
-	case q.next > 1024 && q.next > len(q.pending)/2:
-		n := copy(q.pending, q.pending[q.next:])
+	case q.head > 1024 && q.head > len(q.pending)/2:
+		n := copy(q.pending, q.pending[q.head:])
 		clear(q.pending[n:])
-		q.pending, q.next = q.pending[:n], 0
+		q.pending, q.head = q.pending[:n], 0
 	}
-	return undecided
+	return deferred
 }
 
-// keptAnswers is the longest queue whose buffer an idle connection keeps.
-const keptAnswers = 4096
+// maxIdleQueueCapacity is the longest queue whose buffer an idle connection keeps.
+const maxIdleQueueCapacity = 4096
 
-// earlyBytes is the size of the buffer for replies that arrive before their turn.
-const earlyBytes = 4 << 10
+// textBufferBytes is the size of the buffer for replies that arrive before their turn.
+const textBufferBytes = 4 << 10
 
-// keep returns a copy of a reply that is valid while any reply is pending.
-func (q *replyQueue) keep(text []byte) []byte {
-	if len(text) > earlyBytes/4 {
+// copyText returns a copy of a reply that is valid while any reply is pending.
+func (q *replyQueue) copyText(text []byte) []byte {
+	if len(text) > textBufferBytes/4 {
 		return largebuf.Keep(text)
 	}
-	if len(text) > cap(q.early)-len(q.early) {
-		q.early = make([]byte, 0, earlyBytes)
+	if len(text) > cap(q.textBuffer)-len(q.textBuffer) {
+		q.textBuffer = make([]byte, 0, textBufferBytes)
 	}
-	q.early = append(q.early, text...)
-	return slices.Clip(q.early[len(q.early)-len(text):])
+	q.textBuffer = append(q.textBuffer, text...)
+	return slices.Clip(q.textBuffer[len(q.textBuffer)-len(text):])
 }
 
-// merge combines the replies to the parts of a command.
-func merge(a *answer, v3 bool) []byte {
+// mergeParts combines the replies to the parts of a command.
+func mergeParts(a *pendingReply, v3 bool) []byte {
 	w := resp.Writer{V3: v3}
 	sum := int64(0)
 	for _, p := range a.parts {
@@ -335,32 +337,32 @@ func merge(a *answer, v3 bool) []byte {
 	return w.B
 }
 
-// tryAgain promises that a command has had no effect, and clients repeat it.
-const tryAgain = "-TRYAGAIN the server of the key has changed meanwhile\r\n"
+// tryAgainReply promises that a command has had no effect, and clients repeat it.
+const tryAgainReply = "-TRYAGAIN the server of the key has changed meanwhile\r\n"
 
-// unknownOutcome ends a write that was sent and may have been executed; see closes.
-const unknownOutcome = "-ERR ERR_TIMEOUT the outcome is unknown: the write may or may not have been executed\r\n"
+// unknownOutcomeReply ends a write that was sent and may have been executed; see closes.
+const unknownOutcomeReply = "-ERR ERR_TIMEOUT the outcome is unknown: the write may or may not have been executed\r\n"
 
 // mergeErrors picks the error of a command of which some part has failed. It must not hide that
 // another part has had an effect.
-func mergeErrors(a *answer) []byte {
+func mergeErrors(a *pendingReply) []byte {
 	var failure []byte
 	executed := false
 	for _, p := range a.parts {
 		switch {
 		case p[0] != '-':
 			executed = true
-		case failure == nil, string(failure) == tryAgain:
+		case failure == nil, string(failure) == tryAgainReply:
 			failure = p
 		}
 	}
 	const partly = "-ERR the command was executed for some of its keys only: "
 	switch {
-	case !a.write || !executed:
+	case !a.isWrite || !executed:
 		return failure
-	case string(failure) == overloaded:
+	case string(failure) == overloadedReply:
 		return []byte(partly + "the server of another key is overloaded\r\n")
-	case string(failure) == tryAgain, string(failure) == timedOut:
+	case string(failure) == tryAgainReply, string(failure) == timedOutReply:
 		return []byte(partly + "the server of another key has changed meanwhile\r\n")
 	}
 	return append([]byte(partly+"another key got "), failure[1:]...)
@@ -378,7 +380,7 @@ func errorText(code proto.ErrCode) []byte {
 	case proto.ErrBusy:
 		w.Error("ERR ERR_BUSY the server is overloaded or the table is throttled")
 	case proto.ErrInvalidData:
-		w.Error(tooLarge)
+		w.Error(commandTooLarge)
 	case proto.ErrHandlerNotFound:
 		w.Error("ERR ERR_HANDLER_NOT_FOUND the server with this key is of an earlier release")
 	default:

@@ -29,18 +29,18 @@ func setReplyMode(c *Conn, cmd *command) verdict {
 	switch {
 	case len(cmd.words) != 3:
 		return "ERR wrong number of arguments for 'client|reply' command"
-	case cmd.queued:
+	case cmd.inTransaction:
 		return "ERR Command not allowed inside a transaction" // the reply to EXEC would lack elements
 	}
 	switch strings.ToLower(string(cmd.words[2])) {
 	case "on":
-		c.replyMode, c.replies.mutes = repliesOn, false
-		c.say(func(w *resp.Writer) { w.Status("OK") })
+		c.replyMode, c.replies.currentIsMuted = repliesOn, false
+		c.replyWith(func(w *resp.Writer) { w.Status("OK") })
 	case "off":
 		c.replyMode = repliesOff
 	case "skip":
 		if c.replyMode != repliesOff {
-			c.replyMode, c.skipAt = skipNextReply, c.commands+1
+			c.replyMode, c.commandToSkip = skipNextReply, c.commandCount+1
 		}
 	default:
 		return "ERR syntax error"
@@ -48,9 +48,9 @@ func setReplyMode(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// replyModeServed is called after each command that was not postponed.
-func (c *Conn) replyModeServed() {
-	if c.replyMode == skipNextReply && c.commands >= c.skipAt {
+// updateReplyMode is called after each command that was not postponed.
+func (c *Conn) updateReplyMode() {
+	if c.replyMode == skipNextReply && c.commandCount >= c.commandToSkip {
 		c.replyMode = repliesOn
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 // This file handles the calls that wait: for room in the window, for a retry, or for their reply.
 
-// overloaded is the reply to a command that was refused as busy until its time limit. It is an ERR,
+// overloadedReply is the reply to a command that was refused as busy until its time limit. It is an ERR,
 // because clients take BUSY for a running script, and repeat a command at once after TRYAGAIN.
-const overloaded = "-ERR ERR_BUSY the server is overloaded or the table is throttled: the command was not executed\r\n"
+const overloadedReply = "-ERR ERR_BUSY the server is overloaded or the table is throttled: the command was not executed\r\n"
 
 const (
 	// maxReroutePause bounds the pause of a request that waits for a new route, because a refresh
@@ -138,7 +138,7 @@ func (l *calls) retryBusy(call *Call, left time.Duration, now int64) {
 func (l *calls) giveUp(call *Call) {
 	l.overtake(call)
 	call.attempts.release()
-	l.finish(call, []byte(unknownOutcome))
+	l.finish(call, []byte(unknownOutcomeReply))
 }
 
 // later schedules a retry. No further commands are accepted until then, and all later calls must
@@ -196,7 +196,7 @@ func (l *calls) sendWaiting() {
 		case call.refusal == proto.ErrBusy:
 			l.finish(call, call.unexecuted())
 		default:
-			l.finish(call, []byte(tryAgain))
+			l.finish(call, []byte(tryAgainReply))
 		}
 	}
 	if len(l.waiting) > 0 {
@@ -204,7 +204,7 @@ func (l *calls) sendWaiting() {
 	}
 	l.waiting = list
 	if len(list) == 0 {
-		l.conn.unstall()
+		l.conn.resumeInput()
 	}
 }
 
@@ -216,7 +216,7 @@ func (c *Call) unexecuted() []byte {
 	case c.then != nil, c.write && c.part >= 0: // other requests of its command may have written
 		return errorText(proto.ErrBusy)
 	}
-	return []byte(overloaded)
+	return []byte(overloadedReply)
 }
 
 // timeOut ends a call that has reached its time limit, and makes the commands behind it overdue.
@@ -224,7 +224,7 @@ func (l *calls) timeOut(call *Call) {
 	now, reply := l.conn.host.Now(), call.unexecuted()
 	l.conn.stop()
 	l.outage.fail(call.partition(), call.refusal, now)
-	if l.conn.backlog {
+	if l.conn.hasBacklog {
 		l.outage.begin(now)
 	}
 	unknown := call.sent && call.write

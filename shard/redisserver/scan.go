@@ -36,7 +36,7 @@ func scanKey(c *Conn, cmd *command) verdict {
 	if words[2] = c.server.elementCursors.Get(id); words[2] == nil {
 		words[2] = strconv.AppendUint(nil, id, 10)
 	}
-	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, false, cmd.at.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, false, cmd.placement.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 		next, rest, _, ok := cutPage(text)
 		if !ok || len(next) == 0 || next[0] != keystore.CursorMark {
@@ -154,7 +154,7 @@ func (s *scanStep) unfinished() bool { return s.routes.Entries[s.part].Ballot < 
 // nextListed returns the first partition from an index on whose keys this server lists.
 func (s *scanStep) nextListed(from int32) (part int32, none bool) {
 	for m := s.routes; int(from) < len(m.Entries); from++ {
-		if s.conn.server.lists(s.call.table, m, m.Partition(uint64(from))) {
+		if s.conn.server.coversPartition(s.call.table, m, m.Partition(uint64(from))) {
 			return from, false
 		}
 	}
@@ -190,7 +190,7 @@ func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
 // maxScan limits the keys that one step of a scan examines.
 const maxScan = 10_000
 
-const tooManyKeys = "-ERR there are more keys than a reply may have; use SCAN\r\n"
+const tooManyKeysReply = "-ERR there are more keys than a reply may have; use SCAN\r\n"
 
 func keys(c *Conn, cmd *command) verdict {
 	var found resp.Writer
@@ -199,7 +199,7 @@ func keys(c *Conn, cmd *command) verdict {
 	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
 			found, total = c.newReply(nil), 0
-			return c.db.listed(m)
+			return c.db.coveredPartitions(m)
 		},
 		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, pattern, nil} },
 		take: func(text []byte) (next, reply []byte) {
@@ -209,7 +209,7 @@ func keys(c *Conn, cmd *command) verdict {
 				return nil, text
 			}
 			if len(found.B)+len(rest) > keystore.MaxReply {
-				return nil, []byte(tooManyKeys)
+				return nil, []byte(tooManyKeysReply)
 			}
 			found.Append(rest)
 			if found.Refused() {

@@ -16,7 +16,7 @@ func scanAll(t *testing.T, h *fakeHost, command, cursor string) (seen map[string
 	seen = map[string]int{}
 	for ; steps == 0 || cursor != "0"; steps++ {
 		s := h.conn.server
-		h.conn = New(&Server{Limits: timelimit.Default(), Routes: s.Routes, Tables: s.Tables, Most: s.Most, MaxBytes: s.MaxBytes}, h, 1, 1)
+		h.conn = New(&Server{Limits: timelimit.Default(), Routes: s.Routes, Tables: s.Tables, MaxPendingCommands: s.MaxPendingCommands, MaxBytes: s.MaxBytes}, h, 1, 1)
 		words := strings.Fields(h.last(fmt.Sprintf(command, cursor)))
 		for len(words) > 0 && words[0] == "*1" { // the reply of EXEC
 			words = words[1:]

@@ -27,9 +27,9 @@ var mayAsk = regexp.MustCompile(`\(\s*["'](?i:info|pubsub)["']`)
 
 const (
 	// maxQuestions limits how often a request runs again.
-	maxQuestions     = 100
-	tooManyQuestions = "-ERR the scripts of a request may use 100 different functions and calls of INFO and PUBSUB; it had no effect\r\n"
-	questionTooLate  = "-TRYAGAIN the script needs a reply from this server, but later commands have begun; it had no effect\r\n"
+	maxQuestions          = 100
+	tooManyQuestionsReply = "-ERR the scripts of a request may use 100 different functions and calls of INFO and PUBSUB; it had no effect\r\n"
+	questionTooLateReply  = "-TRYAGAIN the script needs a reply from this server, but later commands have begun; it had no effect\r\n"
 )
 
 // start starts the call of a command or transaction. With alone, later commands wait for it.
@@ -70,9 +70,9 @@ func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
 	c := d.conn
 	switch q, asked := redis.QuestionIn(reply); {
 	case asked && d.questions == maxQuestions:
-		reply = []byte(tooManyQuestions)
+		reply = []byte(tooManyQuestionsReply)
 	case asked && !call.alone && !c.endsWith(call):
-		reply = []byte(questionTooLate)
+		reply = []byte(questionTooLateReply)
 	case asked:
 		if _, answered := q.AnswerIn(d.answers); !answered { // otherwise the script has imitated it
 			d.answer(q)
@@ -95,14 +95,14 @@ func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
 // endsWith reports whether a call's command can still be made to run alone. A SELECT whose reply is
 // muted leaves no trace in the reply queue.
 func (c *Conn) endsWith(call *Call) bool {
-	return call.answer == c.replies.first+uint64(c.replies.size())-1 && call.table == c.db.table
+	return call.answer == c.replies.headNumber+uint64(c.replies.size())-1 && call.table == c.db.table
 }
 
 // suspend keeps the call from being sent or timing out until resume.
 func (d *dialogue) suspend() {
 	if !d.call.alone {
 		d.call.alone = true
-		d.conn.alone++
+		d.conn.exclusiveCommands++
 	}
 	d.call.deferred, d.call.attempted = true, false
 }
@@ -165,7 +165,7 @@ func (c *Conn) answerQuestion(q redis.Question, done func(scriptResult)) {
 
 // infoForScript answers INFO as in a transaction, in the protocol version of the script.
 func (c *Conn) infoForScript(q redis.Question, done func(scriptResult)) {
-	c.publish()
+	c.publishState()
 	r := &infoRequest{words: q.Words, missing: 1}
 	r.inquiry = &inquiry{conn: c, everywhere: c.seesAllServers(), answer: func([]byte) {
 		w := resp.Writer{V3: q.V3}

@@ -10,10 +10,12 @@ import (
 )
 
 // unroutedScript reports whether a script may use any key; see followScript.
-func (c *Conn) unroutedScript(cmd *command) bool { return cmd.at.Keys == 0 && !c.db.layout.Single }
+func (c *Conn) unroutedScript(cmd *command) bool {
+	return cmd.placement.Keys == 0 && !c.db.layout.Single
+}
 
 func (c *Conn) waitsToRunScript(cmd *command) bool {
-	return c.unroutedScript(cmd) && !cmd.queued && !c.replies.idle()
+	return c.unroutedScript(cmd) && !cmd.inTransaction && !c.replies.isEmpty()
 }
 
 // startScript sends EVAL or FCALL.

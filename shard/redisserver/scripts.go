@@ -37,9 +37,9 @@ func (s *scriptFinder) await(words [][]byte, start func(done func(scriptResult))
 	command := maphash.Bytes(keySeed, resp.AppendCommand(nil, words...))
 	if !s.active || s.command != command { // the earlier one failed meanwhile
 		s.scriptLookup = scriptLookup{command: command, active: true}
-		s.conn.alone++
+		s.conn.exclusiveCommands++
 		start(func(result scriptResult) {
-			s.conn.alone--
+			s.conn.exclusiveCommands--
 			s.result, s.ready = result, true
 			s.conn.flushReplies()
 		})
@@ -129,11 +129,11 @@ func evalHandler(withSource string) handler {
 		case withSource == "":
 		case found.failure == nil:
 			cmd.words, cmd.raw = append([][]byte{[]byte(withSource), found.text}, cmd.words[2:]...), nil
-		case !cmd.queued || !bytes.Equal(found.failure, noScript): // EXEC reports NOSCRIPT
+		case !cmd.inTransaction || !bytes.Equal(found.failure, noScriptReply): // EXEC reports NOSCRIPT
 			return verdict(found.failure[1 : len(found.failure)-2])
 		}
 		t := c.transaction
-		if cmd.queued {
+		if cmd.inTransaction {
 			t.scripts.runs, t.scripts.asks = true, t.scripts.asks || found.asks
 			return queueForPrimary(c, cmd)
 		}
@@ -143,7 +143,7 @@ func evalHandler(withSource string) handler {
 	return handler{run: eval, queue: eval}
 }
 
-var noScript = []byte("-" + redis.NoScript + "\r\n")
+var noScriptReply = []byte("-" + redis.NoScript + "\r\n")
 
 // find returns the source for EVALSHA, or stores that of EVAL.
 func (s *scriptFinder) find(words [][]byte, bySHA bool) (found scriptResult, ready bool) {
@@ -153,7 +153,7 @@ func (s *scriptFinder) find(words [][]byte, bySHA bool) (found scriptResult, rea
 	}
 	id, ok := s.id(sha)
 	if !ok {
-		return scriptResult{failure: noScript}, true
+		return scriptResult{failure: noScriptReply}, true
 	}
 	entry, cached := s.cache.get(id)
 	if cached && !s.active && s.cache.now() < entry.until {
@@ -183,7 +183,7 @@ func (s *scriptFinder) fetch(id scriptID, done func(scriptResult)) {
 		case reply[0] == '-':
 			done(scriptResult{failure: reply})
 		case !stored.IsString(), redis.ScriptSHA(source) != string(id.sha[:]): // native clients can write the record
-			done(scriptResult{failure: noScript})
+			done(scriptResult{failure: noScriptReply})
 		default:
 			entry := newCachedScript(source, until)
 			s.cache.put(id, entry)
@@ -217,7 +217,7 @@ func (s *scriptFinder) recheck(id scriptID, entry cachedScript, bySHA bool, done
 			entry.local = false
 		case states[0] == redis.ScriptAbsent && bySHA && !entry.local:
 			s.cache.forget(id)
-			done(scriptResult{failure: noScript})
+			done(scriptResult{failure: noScriptReply})
 			return
 		default:
 			s.keep(id, entry.source, done)
@@ -259,10 +259,10 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 		start = func(done func(scriptResult)) { c.scripts.exist(args, done) }
 	case sub == "flush" && (len(args) > 1 || len(args) == 1 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[0])))):
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-	case sub == "flush" && cmd.queued:
+	case sub == "flush" && cmd.inTransaction:
 		in := c.db.scope // a SELECT may follow in the transaction
 		finder := &scriptFinder{conn: c, cache: c.scripts.cache, in: &in}
-		c.sayText(c.transaction.addLocal(finder.flushAfterExec))
+		c.replyEncoded(c.transaction.addLocal(finder.flushAfterExec))
 		return proceed
 	case sub == "flush":
 		start = c.scripts.flush
@@ -285,7 +285,7 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 		}
 		w.B = result.text
 	}
-	c.sayText(c.transaction.hold(w.B))
+	c.replyEncoded(c.transaction.hold(w.B))
 	return proceed
 }
 
@@ -349,11 +349,11 @@ func (s *scriptFinder) flush(done func(scriptResult)) {
 // flushAfterExec is SCRIPT FLUSH in a transaction. The next command waits for it.
 func (s *scriptFinder) flushAfterExec(w *resp.Writer) {
 	c := s.conn
-	c.alone++
+	c.exclusiveCommands++
 	c.host.After(0, func() {
 		if !c.closed {
 			s.flush(func(scriptResult) {
-				c.alone--
+				c.exclusiveCommands--
 				c.flushReplies()
 			})
 		}

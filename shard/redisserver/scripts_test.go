@@ -31,8 +31,8 @@ func newScriptHost(t *testing.T, seed uint64) *scriptHost {
 
 // otherServer returns a server of the same cluster that has seen no script.
 func (h *scriptHost) otherServer() *Server {
-	s := &Server{Limits: timelimit.Default(), Routes: h.server.Routes, Tables: h.server.Tables, Most: h.server.Most, MaxBytes: h.server.MaxBytes}
-	s.scripts.clock = h.Now
+	s := &Server{Limits: timelimit.Default(), Routes: h.server.Routes, Tables: h.server.Tables, MaxPendingCommands: h.server.MaxPendingCommands, MaxBytes: h.server.MaxBytes}
+	s.scriptCache.clock = h.Now
 	return s
 }
 
@@ -151,7 +151,7 @@ func TestRefusedCommandLeavesNoScriptLookup(t *testing.T) {
 	line := "evalsha " + shaOf(incrScript) + " 1 a"
 	h.conn.scripts.scriptLookup = scriptLookup{
 		command: maphash.Bytes(keySeed, resp.AppendCommand(nil, bytes.Fields([]byte(line))...)),
-		active:  true, ready: true, result: scriptResult{failure: noScript},
+		active:  true, ready: true, result: scriptResult{failure: noScriptReply},
 	}
 	h.check("-ERR unknown command 'refused' :1", "refused", line)
 }

@@ -21,7 +21,7 @@ import (
 func (s *Server) numbersByName() bool { return s.Catalog != nil && s.namingRuleRefusal() == nil }
 
 func (s *Server) namingRuleRefusal() error {
-	return s.require(clusterversion.NumberedDatabases, "a database outside of redis.tables")
+	return s.requireVersion(clusterversion.NumberedDatabases, "a database outside of redis.tables")
 }
 
 // listing returns the databases as last known.
@@ -36,7 +36,7 @@ func (s *Server) listing() databases.Listing {
 // from the meta servers, the last one has to do.
 func (c *Conn) recentListing() (l databases.Listing, ready bool) {
 	l = c.server.listing()
-	return l, l.Recent || l.Stalled || !c.await(routingTimeout)
+	return l, l.Recent || l.Stalled || !c.awaitMetadata(routingTimeout)
 }
 
 // currentListing reports whether the listing is newer than the command. If not, one is on its way.
@@ -44,17 +44,17 @@ func (c *Conn) currentListing() (l databases.Listing, current bool) {
 	if !c.server.numbersByName() {
 		return c.server.listing(), true
 	}
-	if c.db.ticket == 0 || c.db.ticketFor != c.commands {
-		c.db.ticket, c.db.ticketFor = c.server.Catalog.Refresh(), c.commands
+	if c.db.listingTicket == 0 || c.db.ticketCommand != c.commandCount {
+		c.db.listingTicket, c.db.ticketCommand = c.server.Catalog.Refresh(), c.commandCount
 	}
 	l = c.server.listing()
-	return l, l.Ticket >= c.db.ticket
+	return l, l.Ticket >= c.db.listingTicket
 }
 
 // awaitDatabaseCount postpones a CONFIG GET that includes the number of databases.
 func awaitDatabaseCount(c *Conn, cmd *command) verdict {
 	matches := func(pattern []byte) bool { return redis.Match(bytes.ToLower(pattern), []byte("databases")) }
-	if !cmd.queued && slices.ContainsFunc(cmd.words[2:], matches) {
+	if !cmd.inTransaction && slices.ContainsFunc(cmd.words[2:], matches) {
 		if _, ready := c.recentListing(); !ready {
 			return postpone
 		}
@@ -67,7 +67,7 @@ var errUnlisted = errors.New("the meta servers have not listed the databases")
 // checkSelect checks that a number outside of redis.tables has a table. It refuses a number only by
 // a listing that is newer than the command, so a database works as soon as it has been created.
 func checkSelect(c *Conn, cmd *command) verdict {
-	number, _, ok := c.server.database(cmd.words[1])
+	number, _, ok := c.server.resolveDatabase(cmd.words[1])
 	if !ok || number < len(c.server.Tables) {
 		return proceed
 	}
@@ -80,10 +80,10 @@ func checkSelect(c *Conn, cmd *command) verdict {
 	case l.Has(number):
 		return proceed
 	case current:
-		return verdict(c.server.noDatabase(cmd.words[1]))
+		return verdict(c.server.noDatabaseError(cmd.words[1]))
 	}
 	// Pipelined commands must not run in the previous database, so the refusal is the last reply.
-	c.ending = errUnlisted
+	c.closeReason = errUnlisted
 	c.host.After(0, func() {
 		if !c.closed {
 			c.flushReplies()
@@ -93,20 +93,20 @@ func checkSelect(c *Conn, cmd *command) verdict {
 }
 
 func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
-	if number, table, ok := c.server.database(words[1]); ok {
+	if number, table, ok := c.server.resolveDatabase(words[1]); ok {
 		if table != c.db.table.Name {
 			c.stores.changeTable()
 		}
-		c.db.use(number, table)
-		c.followTenant()
+		c.db.switchTo(number, table)
+		c.updateMemoryOwner()
 		w.Status("OK")
 	} else {
-		w.Error(c.server.noDatabase(words[1]))
+		w.Error(c.server.noDatabaseError(words[1]))
 	}
 }
 
-// noDatabase returns the error for an argument of SELECT that has no table.
-func (s *Server) noDatabase(word []byte) string {
+// noDatabaseError returns the error for an argument of SELECT that has no table.
+func (s *Server) noDatabaseError(word []byte) string {
 	const text = "ERR DB index is out of range" // clients match it
 	number, err := strconv.Atoi(string(word))
 	if err != nil || number < 0 || s.Catalog == nil {
@@ -135,8 +135,8 @@ func (s *Server) createCommand(table string) string {
 	return command
 }
 
-// missingTable returns the reply to a command on a table that does not exist.
-func (s *Server) missingTable(table string) []byte {
+// missingTableReply returns the reply to a command on a table that does not exist.
+func (s *Server) missingTableReply(table string) []byte {
 	text := "ERR " + proto.ErrAppNotExist.String() + " there is no table " + proto.Printable(table)
 	geo := false // such tables cannot have a layout
 	for points, index := range s.Indexes {

@@ -14,7 +14,7 @@ import (
 func newUnansweredHost(t *testing.T) *fakeHost {
 	h := newFakeHost(t, 1)
 	s := h.conn.server
-	s.Flush = true
+	s.AllowFlush = true
 	s.Catalog = databases.NewCatalog(t.Context(), s.Tables, func(ctx context.Context) ([]string, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()

@@ -44,17 +44,17 @@ func (s *Sentinel) covers(kind pubsub.Kind, names []string) bool {
 // that chooses may be waiting for a stalled disk.
 func (c *Conn) sentinelView() *sentinel.View {
 	v := *cmp.Or(c.server.Sentinel.View.Load(), new(sentinel.View))
-	if master, ok := v.Master(); ok && master.Node == v.Self && c.server.state() != readiness.Ready {
+	if master, ok := v.Master(); ok && master.Node == v.Self && c.server.readinessState() != readiness.Ready {
 		v.Servers = v.Servers[1:]
 	}
-	v.Dedicated = c.sentinelPort
+	v.Dedicated = c.onSentinelPort
 	return &v
 }
 
 func sentinelCommand(c *Conn, words [][]byte, w *resp.Writer) {
 	c.server.Sentinel.Asked.Store(true)
-	c.askedSentinel = c.sentinelView()
-	c.askedSentinel.Answer(c.server.Sentinel.Names, texts(words[1:]), w)
+	c.lastSentinelView = c.sentinelView()
+	c.lastSentinelView.Answer(c.server.Sentinel.Names, texts(words[1:]), w)
 }
 
 var errIsolatedSentinel = errors.New(readiness.Isolated.String())
@@ -73,10 +73,10 @@ func (c *Conn) AnnounceMaster(from, to sentinel.Server) {
 	}
 	// Lettuce subscribes to "*" on a connection that sends no SENTINEL. Other subscribers to that
 	// pattern expect only their application's messages.
-	wide := c.askedSentinel != nil || strings.HasPrefix(c.lib.name, "Lettuce")
+	wide := c.lastSentinelView != nil || strings.HasPrefix(c.lib.name, "Lettuce")
 	channel := []byte(sentinel.SwitchChannel)
 	patterns := slices.DeleteFunc(s.Names(pubsub.Pattern), func(pattern string) bool {
-		return !(wide && pattern == "*" || c.sentinelPort && redis.Match([]byte(pattern), channel))
+		return !(wide && pattern == "*" || c.onSentinelPort && redis.Match([]byte(pattern), channel))
 	})
 	for _, name := range c.server.Sentinel.Names {
 		message := []byte(sentinel.SwitchMessage(name, from, to))
@@ -92,13 +92,13 @@ func (c *Conn) AnnounceMaster(from, to sentinel.Server) {
 // announceMissedSwitch follows a subscription. Jedis asks for the master, subscribes, and never
 // asks again, so it would miss a switch between the two commands.
 func (c *Conn) announceMissedSwitch() {
-	told, ok := c.askedSentinel.Master()
+	told, ok := c.lastSentinelView.Master()
 	if !ok {
 		return
 	}
 	v := c.sentinelView()
 	if master, ok := v.Master(); ok && master != told {
-		c.askedSentinel = v
+		c.lastSentinelView = v
 		c.AnnounceMaster(told, master)
 	}
 }

@@ -59,8 +59,8 @@ func TestIsolatedSentinelFailsTheHandshake(t *testing.T) {
 	h := newFakeHost(t, 1)
 	nameMaster(h.conn.server)
 	h.conn.server.Readiness = func() readiness.State { return readiness.Isolated }
-	if _, _, err := h.conn.Data(encode("hello 3")); err != nil || len(h.out) > 0 || !errors.Is(h.conn.ending, errIsolatedSentinel) {
-		t.Errorf("got %q and %v, and the connection ends with %v", h.out, err, h.conn.ending)
+	if _, _, err := h.conn.Data(encode("hello 3")); err != nil || len(h.out) > 0 || !errors.Is(h.conn.closeReason, errIsolatedSentinel) {
+		t.Errorf("got %q and %v, and the connection ends with %v", h.out, err, h.conn.closeReason)
 	}
 }
 

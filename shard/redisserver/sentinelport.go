@@ -10,7 +10,7 @@ import (
 
 // RestrictToSentinel makes a new connection one of the Sentinel listener. The Hub of its host must
 // be one that gets no messages of tables.
-func (c *Conn) RestrictToSentinel() { c.sentinelPort = true }
+func (c *Conn) RestrictToSentinel() { c.onSentinelPort = true }
 
 var sentinelHandlers = map[string]*handler{
 	"sentinel": {respond: sentinelCommand},
@@ -49,12 +49,12 @@ func refuseTracking(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// mode returns the server mode of HELLO and INFO.
-func (c *Conn) mode() string {
+// serverMode returns the server mode of HELLO and INFO.
+func (c *Conn) serverMode() string {
 	switch {
-	case c.sentinelPort:
+	case c.onSentinelPort:
 		return "sentinel"
-	case c.db.standalone():
+	case c.db.isStandalone():
 		return "standalone"
 	}
 	return "cluster"

@@ -10,20 +10,20 @@ import (
 // below are those that they know as temporary.
 
 const (
-	// timedOut is errorText(proto.ErrTimeout): the last request of a command has had no effect.
-	timedOut = "-ERR ERR_TIMEOUT\r\n"
+	// timedOutReply is errorText(proto.ErrTimeout): the last request of a command has had no effect.
+	timedOutReply = "-ERR ERR_TIMEOUT\r\n"
 
-	// unavailable replaces timedOut. LOADING is the only code that redis-py takes for a connection
+	// unavailableReply replaces timedOutReply. LOADING is the only code that redis-py takes for a connection
 	// error and that says nothing about passwords; go-redis repeats the command too. Both replies
-	// contain timedOut's text for the programs that look for it.
-	unavailable = "-LOADING" + notExecuted
-	// slotUnavailable is unavailable for cluster clients, of which ioredis knows only this code.
-	slotUnavailable = "-CLUSTERDOWN" + notExecuted
-	notExecuted     = " ERR ERR_TIMEOUT the server of the key is unavailable: the command was not executed\r\n"
+	// contain timedOutReply's text for the programs that look for it.
+	unavailableReply = "-LOADING" + notExecutedSuffix
+	// clusterDownReply is unavailable for cluster clients, of which ioredis knows only this code.
+	clusterDownReply  = "-CLUSTERDOWN" + notExecutedSuffix
+	notExecutedSuffix = " ERR ERR_TIMEOUT the server of the key is unavailable: the command was not executed\r\n"
 
-	// pipelinePatience is how long timedOut waits for the rest of its pipeline, whose commands
+	// maxPipelineWait is how long timedOutReply waits for the rest of its pipeline, whose commands
 	// time out at nearly the same moment.
-	pipelinePatience = 500 * time.Millisecond
+	maxPipelineWait = 500 * time.Millisecond
 )
 
 // ErrUnknownOutcome is why a connection is closed in place of a reply. Redis has no error for a
@@ -41,64 +41,64 @@ const (
 	stepwiseEffect
 )
 
-// closes reports whether the reply to a command, or to a part of it, leaves its outcome unknown.
-func closes(reply []byte, stepwise bool) bool {
-	return string(reply) == unknownOutcome || stepwise && string(reply) == timedOut
+// hasUnknownOutcome reports whether the reply to a command, or to a part of it, leaves its outcome unknown.
+func hasUnknownOutcome(reply []byte, stepwise bool) bool {
+	return string(reply) == unknownOutcomeReply || stepwise && string(reply) == timedOutReply
 }
 
 // pipeline describes the commands since a connection last had neither input nor pending replies.
 // redis-py and go-redis send all of them again after unavailable, including the executed writes.
 type pipeline struct {
-	writes   int  // unanswered ones
-	executed bool // a write has been executed, or may have been
-	unread   bool // more commands are in the input
-	overdue  bool // pipelinePatience has passed
-	bySlot   bool // the table redirects its clients by slot
+	pendingWrites    int  // unanswered ones
+	hasExecutedWrite bool // a write has been executed, or may have been
+	hasMoreInput     bool // more commands are in the input
+	waitExpired      bool // maxPipelineWait has passed
+	redirectsBySlot  bool // the table redirects its clients by slot
 
-	piece     int   // bytes of commands since the input last ended
-	continues int64 // input before this time may be the next piece
+	burstBytes        int   // bytes of commands since the input last ended
+	nextBurstDeadline int64 // input before this time may be the next piece
 }
 
 // redis-py sends a pipeline in pieces of about 6 kB that end with a command. A piece may be
 // answered before the next one arrives.
 const (
-	minPiece    = 4 << 10
-	maxPieceGap = 200 * time.Millisecond
+	minBurstBytes = 4 << 10
+	maxBurstGap   = 200 * time.Millisecond
 )
 
-// inputEnded is called when all commands of the input have started.
-func (p *pipeline) inputEnded(now int64) {
-	if p.piece >= minPiece {
-		p.continues = now + int64(maxPieceGap)
-	} else if p.piece > 0 {
-		p.continues = 0
+// endBurst is called when all commands of the input have started.
+func (p *pipeline) endBurst(now int64) {
+	if p.burstBytes >= minBurstBytes {
+		p.nextBurstDeadline = now + int64(maxBurstGap)
+	} else if p.burstBytes > 0 {
+		p.nextBurstDeadline = 0
 	}
-	p.piece, p.unread = 0, false
+	p.burstBytes, p.hasMoreInput = 0, false
 }
 
 // restart is called for input that arrives while no reply is pending.
 func (p *pipeline) restart(now int64) {
-	*p = pipeline{executed: p.executed && now < p.continues, continues: p.continues}
+	*p = pipeline{hasExecutedWrite: p.hasExecutedWrite && now < p.nextBurstDeadline, nextBurstDeadline: p.nextBurstDeadline}
 }
 
-// answered takes the reply to a write.
-func (p *pipeline) answered(reply []byte) {
-	p.writes--
-	if string(reply) != timedOut && string(reply) != overloaded && string(reply) != tryAgain {
-		p.executed = true
+// recordWriteReply takes the reply to a write.
+func (p *pipeline) recordWriteReply(reply []byte) {
+	p.pendingWrites--
+	if string(reply) != timedOutReply && string(reply) != overloadedReply && string(reply) != tryAgainReply {
+		p.hasExecutedWrite = true
 	}
 }
 
-// timeoutReply returns the reply that the client gets for timedOut, or "" if that depends on
+// replyForTimeout returns the reply that the client gets for timedOutReply, or "" if that depends on
 // commands that have yet to end. It invites the client to resend only if that repeats no write.
-func (p pipeline) timeoutReply() string {
-	switch open := p.writes > 0 || p.unread; {
-	case p.executed, open && p.overdue:
-		return timedOut
+func (p pipeline) replyForTimeout() string {
+	switch open := p.pendingWrites > 0 || p.hasMoreInput; {
+	case p.hasExecutedWrite, open && p.waitExpired:
+		return timedOutReply
 	case open:
 		return ""
-	case p.bySlot:
-		return slotUnavailable
+	case p.redirectsBySlot:
+		return clusterDownReply
 	}
-	return unavailable
+	return unavailableReply
 }

@@ -23,21 +23,21 @@ func (h *fakeHost) ending() []string {
 }
 
 func TestTimeoutInvitesOnlyAHarmlessResend(t *testing.T) {
-	if got := string(errorText(proto.ErrTimeout)); got != timedOut {
+	if got := string(errorText(proto.ErrTimeout)); got != timedOutReply {
 		t.Fatalf("a timeout is reported as %q", got)
 	}
 	for p, want := range map[pipeline]string{
-		{}:                            unavailable,
-		{overdue: true}:               unavailable,
-		{bySlot: true}:                slotUnavailable,
-		{writes: 1}:                   "",
-		{unread: true}:                "",
-		{writes: 1, overdue: true}:    timedOut,
-		{unread: true, overdue: true}: timedOut,
-		{executed: true}:              timedOut,
-		{executed: true, writes: 1}:   timedOut,
+		{}:                                         unavailableReply,
+		{waitExpired: true}:                        unavailableReply,
+		{redirectsBySlot: true}:                    clusterDownReply,
+		{pendingWrites: 1}:                         "",
+		{hasMoreInput: true}:                       "",
+		{pendingWrites: 1, waitExpired: true}:      timedOutReply,
+		{hasMoreInput: true, waitExpired: true}:    timedOutReply,
+		{hasExecutedWrite: true}:                   timedOutReply,
+		{hasExecutedWrite: true, pendingWrites: 1}: timedOutReply,
 	} {
-		if got := p.timeoutReply(); got != want {
+		if got := p.replyForTimeout(); got != want {
 			t.Errorf("%+v: got %q, want %q", p, got, want)
 		}
 	}
@@ -53,18 +53,18 @@ func TestOutageSignals(t *testing.T) {
 		pipeline string
 		want     []string // beginnings of the replies
 	}{
-		{refused, "incr D", []string{unavailable}},
-		{silence, "get D", []string{unavailable}},
-		{refused, "mget D U", []string{unavailable}},
-		{refused, "incr D;incr D;get D;ping", []string{unavailable, unavailable, unavailable, "+PONG"}},
-		{refused, "scard U;incr D;scard U", []string{":", unavailable, ":"}},
-		{refused, "multi;incr D;exec", []string{"+OK", "+QUEUED", unavailable}},
-		{refused, "incr D;quit", []string{unavailable, "+OK"}},
+		{refused, "incr D", []string{unavailableReply}},
+		{silence, "get D", []string{unavailableReply}},
+		{refused, "mget D U", []string{unavailableReply}},
+		{refused, "incr D;incr D;get D;ping", []string{unavailableReply, unavailableReply, unavailableReply, "+PONG"}},
+		{refused, "scard U;incr D;scard U", []string{":", unavailableReply, ":"}},
+		{refused, "multi;incr D;exec", []string{"+OK", "+QUEUED", unavailableReply}},
+		{refused, "incr D;quit", []string{unavailableReply, "+OK"}},
 
-		{refused, "incr U;incr D", []string{":", timedOut}},
-		{refused, "incr D;incr U", []string{timedOut, ":"}},
-		{refused, "scard D;multi;incr U;exec", []string{timedOut, "+OK", "+QUEUED", ":"}},
-		{refused, "del U {U}a;incr D", []string{":", timedOut}},
+		{refused, "incr U;incr D", []string{":", timedOutReply}},
+		{refused, "incr D;incr U", []string{timedOutReply, ":"}},
+		{refused, "scard D;multi;incr U;exec", []string{timedOutReply, "+OK", "+QUEUED", ":"}},
+		{refused, "del U {U}a;incr D", []string{":", timedOutReply}},
 		{refused, "del D U", []string{"-ERR the command was executed for some"}},
 
 		{lost, "incr D", []string{hangUp}},
@@ -73,7 +73,7 @@ func TestOutageSignals(t *testing.T) {
 		{refused, "flushdb", []string{hangUp}},
 	} {
 		h := newQueueHost(t, 0)
-		h.conn.server.Flush = true
+		h.conn.server.AllowFlush = true
 		h.refuse(tc.failure, 0)
 		h.run(encode(strings.Split(keys.Replace(tc.pipeline), ";")...))
 		if got := h.ending(); !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
@@ -91,7 +91,7 @@ func TestEarlierPipelineDoesNotChangeTheSignal(t *testing.T) {
 
 func TestPipelineInPiecesIsNotResent(t *testing.T) {
 	t.Parallel()
-	for gap, want := range map[time.Duration]string{0: "^-ERR ERR_TIMEOUT", maxPieceGap: "^-LOADING "} {
+	for gap, want := range map[time.Duration]string{0: "^-ERR ERR_TIMEOUT", maxBurstGap: "^-LOADING "} {
 		h := newQueueHost(t, 0)
 		h.refuse(proto.ErrInvalidState, 0)
 		h.expect([][2]string{{strings.Repeat("incr "+keyIn(1)+";", 2) + "echo " + strings.Repeat("x", 6000), "x$"}})
@@ -104,9 +104,9 @@ func TestScriptCommandsSignalAnOutage(t *testing.T) {
 	t.Parallel()
 	sha := strings.Repeat("0", shaLength)
 	for pipeline, want := range map[string][]string{
-		"script load return":                 {unavailable},
-		"evalsha " + sha + " 0":              {unavailable},
-		"multi;evalsha " + sha + " 1 k;exec": {"+OK", unavailable, "-EXECABORT"},
+		"script load return":                 {unavailableReply},
+		"evalsha " + sha + " 0":              {unavailableReply},
+		"multi;evalsha " + sha + " 1 k;exec": {"+OK", unavailableReply, "-EXECABORT"},
 	} {
 		h := newQueueHost(t, 0)
 		h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrInvalidState }
@@ -153,7 +153,7 @@ func TestStoredSettingIsNotReportedAsUnexecuted(t *testing.T) {
 	c := w.client("config set notify-keyspace-events Ex")
 	w.down = true
 	w.pass(2 * RequestTimeout)
-	c.got(strings.TrimSpace(settingDelayed))
+	c.got(strings.TrimSpace(settingDelayedReply))
 }
 
 func TestNoCommandStartsAfterAnUnknownOutcome(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 func init() {
 	subs := subcommands{"get": {0, 1}, "len": {}, "reset": {}, "help": {}}
-	handle(map[string]handler{"slowlog": {check: subs.check, run: slowLog, queue: slowLog, respond: slowLogHelp}})
+	registerHandlers(map[string]handler{"slowlog": {check: subs.check, run: slowLog, queue: slowLog, respond: slowLogHelp}})
 }
 
 func slowLogHelp(_ *Conn, _ [][]byte, w *resp.Writer) {

@@ -39,11 +39,11 @@ func split(c *Conn, cmd *command) verdict {
 
 // startParts executes a command key by key, for a reply that is reserved.
 func startParts(c *Conn, in scope, cmd *command, number uint64) {
-	n := cmd.at.Keys
+	n := cmd.placement.Keys
 	s := splitCommand{scope: in, conn: c, cmd: cmd.Command, words: cmd.words, number: number}
 	a := c.replies.at(number)
-	*a = answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n), muted: a.muted}
-	if cmd.write {
+	*a = pendingReply{missingParts: n, isWrite: cmd.isWrite, split: cmd.Split, parts: make([][]byte, n), isMuted: a.isMuted}
+	if cmd.isWrite {
 		c.stores.addSpread(s.number)
 	}
 	if s.window = min(splitWindow, max(splitBytes*n/(len(cmd.raw)+1), 1)); n <= s.window {
@@ -58,7 +58,7 @@ func startParts(c *Conn, in scope, cmd *command, number uint64) {
 	} else {
 		c.wide.words = cloneWords(cmd.words)
 	}
-	c.alone++
+	c.exclusiveCommands++
 	c.wide.fillWindow()
 }
 
@@ -83,10 +83,10 @@ func (s *splitCommand) fillWindow() {
 		i := s.started
 		if s.started++; s.started == n {
 			c.wide = nil
-			c.alone--
+			c.exclusiveCommands--
 		}
 		if s.failed {
-			c.answered(s.number, i, []byte(tryAgain))
+			c.fillReply(s.number, i, []byte(tryAgainReply))
 		} else {
 			s.startPart(i)
 		}

@@ -40,11 +40,11 @@ const fieldsRoom = 256
 // ready reports whether a command can be executed now, or else starts to copy it.
 func (s *staging) ready(c *Conn, cmd *command) bool {
 	switch {
-	case !largebuf.Is(cmd.raw) || cmd.Route != redis.ToKeys || cmd.at.Spread && !c.db.layout.Spread || cmd.onPoints:
+	case !largebuf.Is(cmd.raw) || cmd.Route != redis.ToKeys || cmd.placement.Spread && !c.db.layout.Spread || cmd.usesGeoIndex:
 	case s.buffer != nil:
 		s.source = cmd.raw
 	default:
-		s.start(c, cmd.at.Hash, pieces{[][]byte{cmd.raw}, len(cmd.raw)})
+		s.start(c, cmd.placement.Hash, pieces{[][]byte{cmd.raw}, len(cmd.raw)})
 		return false
 	}
 	return true
@@ -80,7 +80,7 @@ func (s *staging) start(c *Conn, hash []byte, commands pieces) {
 		if s.pending() {
 			c.host.After(0, step)
 		} else if !c.closed {
-			c.unstall()
+			c.resumeInput()
 		}
 	}
 	c.host.After(0, step)

@@ -4,5 +4,5 @@ import "pegasus/netcore/clusterversion"
 
 func init() {
 	gated := handler{check: gatedBy(clusterversion.ConditionalCommands)}
-	handle(map[string]handler{"xdelex": gated, "xackdel": gated})
+	registerHandlers(map[string]handler{"xdelex": gated, "xackdel": gated})
 }

@@ -42,7 +42,7 @@ func (p *points) runTasks(n int, until int64, work func(*geoindex.Tables), reply
 		t := &task{conn: c, until: until}
 		t.next, t.stop = iter.Pull(func(yield func([]geoindex.Request) bool) {
 			t.yield = yield
-			work(&geoindex.Tables{Layout: c.server.Layout, Store: t})
+			work(&geoindex.Tables{Layout: c.server.GeoLayout, Store: t})
 		})
 		p.tasks = append(p.tasks, t)
 	}
@@ -86,7 +86,7 @@ func (t *task) send(r *geoindex.Request) {
 	call := c.calls.new(&c.db.scope)
 	call.Code, call.Hash, call.Args, call.write = r.Code, r.Hash, r.Args, r.Code.IsWrite()
 	if r.Index {
-		call.table = c.db.index
+		call.table = c.db.geoIndex
 	}
 	call.then = func(result, failure []byte) {
 		r.Result = bytes.Clone(result)
@@ -137,7 +137,7 @@ func (t *task) Doubtful(err error) bool {
 var refusals = []proto.ErrCode{proto.ErrACLDeny, proto.ErrUnauthenticated, proto.ErrInvalidData, proto.ErrAppNotExist, proto.ErrBusy}
 
 func (t *task) Partitions() (int, error) {
-	index := t.conn.db.index
+	index := t.conn.db.geoIndex
 	if index.View().Map == nil { // any request waits until the table is known
 		key := []byte("\x00\x010")
 		probe := []geoindex.Request{{Index: true, Code: proto.CodeGet, Hash: proto.RawKeyHash(key), Args: proto.AppendBlobArg(nil, key)}}

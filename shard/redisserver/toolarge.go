@@ -19,7 +19,7 @@ const requestBytes = 72 << 10
 // MaxCommand returns Server.MaxBytes for servers that accept frames and writes of some sizes.
 func MaxCommand(frame, write int) int { return max(frame-requestBytes, write) }
 
-const tooLarge = "ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write and limits.max_redis_write"
+const commandTooLarge = "ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write and limits.max_redis_write"
 
 // skipsTooLarge handles an error of the parser, and reports whether the connection continues. It
 // refuses a command as soon as its length is known.
@@ -37,7 +37,7 @@ func (c *Conn) skipsTooLarge(err error) bool {
 		c.transaction.bad = true
 	}
 	c.scripts.abandon()
-	c.fail(tooLarge)
+	c.replyWithError(commandTooLarge)
 	return true
 }
 
@@ -45,7 +45,7 @@ func (c *Conn) skipsTooLarge(err error) bool {
 // is larger than the value in it.
 func (c *Conn) hasTooLargeValue(cmd *command) bool {
 	most := c.server.MaxValue
-	if most == 0 || len(cmd.raw) <= most || !cmd.write || cmd.Name == "restore" {
+	if most == 0 || len(cmd.raw) <= most || !cmd.isWrite || cmd.Name == "restore" {
 		return false
 	}
 	for _, word := range cmd.words {

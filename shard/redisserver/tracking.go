@@ -56,13 +56,13 @@ func (c *Conn) localCache() *cache {
 func (t *cache) on() bool { return t != nil && t.client != nil }
 
 // tracksReads reports whether the reads of a command need a primary's record.
-func (t *cache) tracksReads(in *scope) bool { return in.tracked && t.on() && !t.broadcast }
+func (t *cache) tracksReads(in *scope) bool { return in.tracksReads && t.on() && !t.broadcast }
 
 // stop turns tracking off. Invalidations that have arrived are still sent.
 func (t *cache) stop() {
 	if t.on() {
 		t.client.Close()
-		t.client, t.trackingMode, t.caching, t.conn.db.tracked = nil, trackingMode{}, false, false
+		t.client, t.trackingMode, t.caching, t.conn.db.tracksReads = nil, trackingMode{}, false, false
 	}
 }
 
@@ -83,16 +83,16 @@ func (t *cache) admit(cmd *command) verdict {
 	}
 	c := t.conn
 	mayRead := cmd.Route == redis.ToKeys && (!cmd.Write || cmd.Group == redis.ScriptGroup) || cmd.Name == "exec"
-	c.db.tracked = mayRead && (!t.optIn && !t.optOut || t.optIn == t.caching)
+	c.db.tracksReads = mayRead && (!t.optIn && !t.optOut || t.optIn == t.caching)
 	table := c.db.table
 	switch {
-	case cmd.Name == "select" && t.broadcast && !cmd.queued:
-		_, name, ok := c.server.database(cmd.words[1])
+	case cmd.Name == "select" && t.broadcast && !cmd.inTransaction:
+		_, name, ok := c.server.resolveDatabase(cmd.words[1])
 		if !ok {
 			return proceed
 		}
 		table = c.server.Routes.Table(name)
-	case !c.db.tracked:
+	case !c.db.tracksReads:
 		return proceed
 	}
 	if t.client.Waits(table) && c.awaitCluster() {
@@ -107,8 +107,8 @@ func (t *cache) served(cmd *command) {
 		return
 	}
 	c := t.conn
-	if c.db.tracked {
-		t.readsEnd = c.replies.first + uint64(c.replies.size())
+	if c.db.tracksReads {
+		t.readsEnd = c.replies.headNumber + uint64(c.replies.size())
 	}
 	switch {
 	case cmd.Command == nil:
@@ -116,9 +116,9 @@ func (t *cache) served(cmd *command) {
 		t.client.Rely(c.db.table)
 	case cmd.Name == "client":
 		// EXEC runs it too late, so the whole transaction is tracked.
-		t.caching = t.caching || cmd.queued && t.optIn && len(cmd.words) == 3 && isSubcommand(cmd.words, "caching")
+		t.caching = t.caching || cmd.inTransaction && t.optIn && len(cmd.words) == 3 && isSubcommand(cmd.words, "caching")
 		return
-	case cmd.onPoints && c.db.tracked && len(cmd.words) > 1:
+	case cmd.usesGeoIndex && c.db.tracksReads && len(cmd.words) > 1:
 		t.Invalidate([]string{string(cmd.words[1])}) // the result depends on an index in another table
 	}
 	t.caching = t.caching && c.transaction != nil
@@ -129,7 +129,7 @@ func (t *cache) identity(in *scope) proto.Tracker {
 	if !t.on() {
 		return proto.Tracker{}
 	}
-	return t.client.Tracker(in.table, in.tracked)
+	return t.client.Tracker(in.table, in.tracksReads)
 }
 
 // release sends the invalidations that have waited for replies.

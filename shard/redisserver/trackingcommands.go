@@ -39,7 +39,7 @@ func runTracking(c *Conn, cmd *command) verdict {
 	w := resp.Writer{V3: c.v3}
 	started := trackingCommand(c, cmd.words, &w)
 	if !started || !c.cache.broadcast {
-		c.sayText(w.B)
+		c.replyEncoded(w.B)
 		return proceed
 	}
 	client, table, reply := c.cache.client, c.db.table, c.replyLater()
@@ -125,7 +125,7 @@ func setTracking(c *Conn, state []byte, args [][]byte) (problem string) {
 	case !strings.EqualFold(string(state), "on"):
 		return "ERR syntax error"
 	}
-	if err := c.server.require(clusterversion.ClientTracking, "CLIENT TRACKING"); err != nil {
+	if err := c.server.requireVersion(clusterversion.ClientTracking, "CLIENT TRACKING"); err != nil {
 		return "ERR " + err.Error()
 	}
 	if problem = o.conflict(c.cache); problem != "" {
@@ -181,7 +181,7 @@ func (o *trackingOptions) parse(c *Conn, args [][]byte) (problem string) {
 // redirectionTo returns the connection of this server with an ID, if it has the same user.
 func redirectionTo(c *Conn, id int64) (found *redirection) {
 	user := c.host.User()
-	c.publish()
+	c.publishState()
 	c.server.clients.each(func(s *clientState) {
 		if s.id == id && s.user == user {
 			found = &redirection{id: id, conn: s.conn, user: user}

@@ -82,11 +82,11 @@ func (c *Conn) endTransaction() {
 
 func multi(c *Conn, _ *command) verdict {
 	if c.transaction != nil {
-		c.fail("ERR MULTI calls can not be nested") // unlike a refusal, it does not abort
+		c.replyWithError("ERR MULTI calls can not be nested") // unlike a refusal, it does not abort
 		return proceed
 	}
 	c.transaction = &transaction{memory: &c.txMemory, most: c.server.MaxBytes}
-	c.sayText(okReply)
+	c.replyEncoded(okReply)
 	return proceed
 }
 
@@ -96,11 +96,11 @@ func (t *transaction) place(cmd *command, layout keystore.Layout) verdict {
 	if layout.Spread {
 		return t.placeSpread(cmd)
 	}
-	if t.hash == nil && cmd.at.Keys > 0 {
-		t.hash = append([]byte{}, cmd.at.Hash...)
+	if t.hash == nil && cmd.placement.Keys > 0 {
+		t.hash = append([]byte{}, cmd.placement.Hash...)
 	}
 	switch {
-	case cmd.at.Within(t.hash):
+	case cmd.placement.Within(t.hash):
 		return proceed
 	case cmd.Route == redis.ToTable:
 		return verdict(redis.NotInTransaction(cmd.words[0]))
@@ -113,7 +113,7 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	t := c.transaction
 	if cmd.Route == redis.ToTable {
 		// An older primary would fail this command alone, and commit the others.
-		if err := c.server.require(clusterversion.TableCommandsInTransactions, "'"+cmd.Name+"' in a transaction"); err != nil {
+		if err := c.server.requireVersion(clusterversion.TableCommandsInTransactions, "'"+cmd.Name+"' in a transaction"); err != nil {
 			return verdict("ERR " + err.Error())
 		}
 	}
@@ -126,10 +126,10 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	}
 	t.commands.add(text)
 	t.count++
-	t.write = t.write || cmd.write
+	t.write = t.write || cmd.isWrite
 	t.consumes = t.consumes || cmd.Has(redis.Consumes) || cmd.Has(redis.Blocking)
 	t.pushes = t.pushes || cmd.Has(redis.Announces)
-	c.sayText(queuedReply)
+	c.replyEncoded(queuedReply)
 	return proceed
 }
 
@@ -144,7 +144,7 @@ func queueLocal(c *Conn, cmd *command) verdict {
 	}
 	c.transaction.held += size
 	respond, words := cmd.handler.respond, cloneWords(cmd.words)
-	c.sayText(c.transaction.addLocal(func(w *resp.Writer) { respond(c, words, w) }))
+	c.replyEncoded(c.transaction.addLocal(func(w *resp.Writer) { respond(c, words, w) }))
 	return proceed
 }
 
@@ -207,7 +207,7 @@ func exec(c *Conn, _ *command) verdict {
 	req := proto.RedisRequest{Together: true, CrossTag: tags != nil && tags.several}
 	if !t.bad && commands.bytes <= t.most {
 		var ready bool
-		if req.Commands, ready = c.large.staging.join(c, t.hash, commands); !ready {
+		if req.Commands, ready = c.largeCommands.staging.join(c, t.hash, commands); !ready {
 			return postpone
 		}
 	}
@@ -216,7 +216,7 @@ func exec(c *Conn, _ *command) verdict {
 	case t.bad:
 		return "EXECABORT Transaction discarded because of previous errors."
 	case t.count == 0 && len(watched) == 0:
-		c.sayText(c.withLocal(t, nil))
+		c.replyEncoded(c.withLocal(t, nil))
 		return proceed
 	case misplaced != proceed:
 		return misplaced
@@ -277,13 +277,13 @@ func (c *Conn) withLocal(t *transaction, replies []byte) []byte {
 			start := len(w.B)
 			w.Limit(&c.room, membudget.Tiny)
 			local[0].respond(&w)
-			c.room.earlier += len(c.endReply(&w)) - start
+			c.room.execBytes += len(c.endReply(&w)) - start
 		}
 		n := resp.Size(replies)
 		w.B = append(w.B, replies[:n]...)
 		replies = replies[n:]
 	}
-	c.room.earlier = 0
+	c.room.execBytes = 0
 	return w.B
 }
 
@@ -292,13 +292,13 @@ func discard(c *Conn, _ *command) verdict {
 		return "ERR DISCARD without MULTI"
 	}
 	c.endTransaction()
-	c.sayText(okReply)
+	c.replyEncoded(okReply)
 	return proceed
 }
 
 func watchKeys(c *Conn, cmd *command) verdict {
 	if c.transaction != nil {
-		c.fail("ERR WATCH inside MULTI is not allowed") // unlike a refusal, it does not abort
+		c.replyWithError("ERR WATCH inside MULTI is not allowed") // unlike a refusal, it does not abort
 		return proceed
 	}
 	names, size := cmd.words[1:], c.txMemory.Held()
@@ -311,7 +311,7 @@ func watchKeys(c *Conn, cmd *command) verdict {
 	case !c.txMemory.Resize(size):
 		return redis.NoMemory
 	}
-	number := c.replies.add(answer{left: len(names), split: redis.All, parts: make([][]byte, len(names))})
+	number := c.replies.add(pendingReply{missingParts: len(names), split: redis.All, parts: make([][]byte, len(names))})
 	for i, name := range names {
 		w := &watch{name: append([]byte{}, name...), table: c.db.table}
 		c.watched = append(c.watched, w)
@@ -337,6 +337,6 @@ func unwatch(c *Conn, _ *command) verdict {
 		return postpone
 	}
 	c.endTransaction() // within MULTI it is only queued
-	c.sayText(okReply)
+	c.replyEncoded(okReply)
 	return proceed
 }

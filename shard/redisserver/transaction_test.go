@@ -49,7 +49,7 @@ func TestFlushInATransactionIsGuardedAndAudited(t *testing.T) {
 		{"select 1;multi;flushdb;exec", `^\*1 \+OK$`},
 		{"watch a;set a 1;multi;flushdb;exec", `^\*-1$`},
 	})
-	h.conn.server.Flush = false
+	h.conn.server.AllowFlush = false
 	h.expect([][2]string{{"multi;flushdb", "^-ERR flushing is disabled"}, {"exec;dbsize", "^:1$"}})
 	if want := []string{"started", "ok", "started", "aborted", "refused"}; !slices.Equal(h.outcomes, want) {
 		t.Errorf("the audit log has %q, want %q", h.outcomes, want)

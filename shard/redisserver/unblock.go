@@ -11,7 +11,7 @@ import (
 	"pegasus/shard/internal/redis/inspect"
 )
 
-const unblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
+const unblockedReply = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 
 // unblockClient runs CLIENT UNBLOCK. It reaches the same clients as CLIENT KILL.
 func unblockClient(c *Conn, cmd *command) verdict {
@@ -33,7 +33,7 @@ func unblockClient(c *Conn, cmd *command) verdict {
 	if c.inquiryWaits(cmd) {
 		return postpone
 	}
-	if v := c.server.gateCommand(clusterversion.ClientUnblock, "client unblock"); c.db.oneServer() && v != proceed {
+	if v := c.server.gateCommand(clusterversion.ClientUnblock, "client unblock"); c.db.appearsAsOneServer() && v != proceed {
 		return v
 	}
 	filter := inspect.ClientFilter{IDs: []int64{u.ID}, Blocked: true}
@@ -41,7 +41,7 @@ func unblockClient(c *Conn, cmd *command) verdict {
 	if c.host.(broker).Restricted() {
 		filter.User = &user
 	}
-	in := c.newInquiry(c.db.oneServer())
+	in := c.newInquiry(c.db.appearsAsOneServer())
 	in.ask(&inspect.Query{Clients: &filter}, func(reports []inspect.Report) {
 		if len(listed(reports)) == 0 {
 			in.reply(func(w *resp.Writer) { w.Int(0) })

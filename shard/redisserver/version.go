@@ -10,8 +10,8 @@ func (s *Server) hasVersion(gate proto.ClusterVersion) bool {
 	return s.ClusterVersion == nil || s.ClusterVersion() >= gate
 }
 
-// require returns the refusal of a feature whose gate the cluster has not reached.
-func (s *Server) require(gate proto.ClusterVersion, feature string) error {
+// requireVersion returns the refusal of a feature whose gate the cluster has not reached.
+func (s *Server) requireVersion(gate proto.ClusterVersion, feature string) error {
 	if s.ClusterVersion == nil {
 		return nil
 	}
@@ -21,7 +21,7 @@ func (s *Server) require(gate proto.ClusterVersion, feature string) error {
 // gateCommand is require for a command, with the refusal as a reply.
 func (s *Server) gateCommand(gate proto.ClusterVersion, name string) verdict {
 	if !s.hasVersion(gate) { // checked first, because the text allocates
-		if err := s.require(gate, "'"+name+"'"); err != nil {
+		if err := s.requireVersion(gate, "'"+name+"'"); err != nil {
 			return verdict("ERR " + err.Error())
 		}
 	}

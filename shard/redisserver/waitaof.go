@@ -10,7 +10,7 @@ import (
 	"pegasus/shard/internal/redis/inspect"
 )
 
-func init() { handle(map[string]handler{"waitaof": {run: waitAOF, queue: waitAOF}}) }
+func init() { registerHandlers(map[string]handler{"waitaof": {run: waitAOF, queue: waitAOF}}) }
 
 // waitAOF answers WAITAOF. A write is acknowledged when all replicas have it in their logs, so
 // waiting changes nothing: the reply depends only on which of their servers sync the log first.

@@ -79,7 +79,7 @@ func (c *Conn) walk(number uint64, write bool, w walker) *Call {
 	return call
 }
 
-// listed returns the partitions whose keys a connection lists.
-func (d *database) listed(m *route.Map) []int32 {
-	return slices.DeleteFunc(m.Serving(), func(part int32) bool { return !d.server.lists(d.table, m, part) })
+// coveredPartitions returns the partitions whose keys a connection lists.
+func (d *database) coveredPartitions(m *route.Map) []int32 {
+	return slices.DeleteFunc(m.Serving(), func(part int32) bool { return !d.server.coversPartition(d.table, m, part) })
 }

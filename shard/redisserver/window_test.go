@@ -123,7 +123,7 @@ func TestWindowFollowsTheCostOfCommands(t *testing.T) {
 	t.Parallel()
 	h := newQueueHost(t, 0)
 	h.expectInOrder("incr k", 10_000)
-	if h.longest != h.conn.server.Most {
+	if h.longest != h.conn.server.MaxPendingCommands {
 		t.Errorf("at most %d fast commands were in flight", h.longest)
 	}
 	h.cost = func(int) time.Duration { return 100 * time.Millisecond }
@@ -165,7 +165,7 @@ func TestOverloadIsReportedAfterFewAttempts(t *testing.T) {
 	for _, command := range []string{"incr k", "get k", "mset a 1 b 2", "blpop k 0"} {
 		h := newQueueHost(t, 0)
 		h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrBusy }
-		if got := h.pipeline(command, 1); got[0] != overloaded || h.requests > 12 {
+		if got := h.pipeline(command, 1); got[0] != overloadedReply || h.requests > 12 {
 			t.Errorf("%s: %q after %d requests", command, got, h.requests)
 		}
 	}
@@ -286,7 +286,7 @@ func TestLaterCommandsDoNotDeferATimeout(t *testing.T) {
 func TestTimeLimitRestartsWhileAReplyArrives(t *testing.T) {
 	t.Parallel()
 	const transfer = 4 * RequestTimeout
-	for cost, want := range map[time.Duration]string{transfer: ":1\r\n", transfer + 2*RequestTimeout: unavailable} {
+	for cost, want := range map[time.Duration]string{transfer: ":1\r\n", transfer + 2*RequestTimeout: unavailableReply} {
 		h := newQueueHost(t, cost)
 		for at := time.Second; at < transfer; at += time.Second {
 			h.After(at, h.conn.ReplyProgress)
@@ -301,7 +301,7 @@ func TestOverdueFlushIsNotReportedAsUnexecuted(t *testing.T) {
 	t.Parallel()
 	h := &queueHost{fakeHost: newFakeHost(t, 1, "u")}
 	h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrBusy }
-	h.conn.server.Flush = true
+	h.conn.server.AllowFlush = true
 	h.conn = New(h.conn.server, h, 1, 1)
 	h.expect([][2]string{{"set " + keyIn(0) + " v;flushall", "ERR_BUSY .* throttled$"}})
 }

@@ -49,7 +49,7 @@ func newFailoverHost(t testing.TB, seed uint64) *failoverHost {
 		h.receipts = append(h.receipts, &receipt.Table{Budget: budget})
 	}
 	life, end := context.WithCancel(context.Background())
-	server := &Server{Limits: timelimit.Default(), Routes: routes.New(life, h.query), Tables: []string{"t"}, Most: 1000, MaxBytes: 1 << 20}
+	server := &Server{Limits: timelimit.Default(), Routes: routes.New(life, h.query), Tables: []string{"t"}, MaxPendingCommands: 1000, MaxBytes: 1 << 20}
 	t.Cleanup(func() {
 		end()
 		server.Routes.Wait()
@@ -191,7 +191,7 @@ func (h *failoverHost) pass(d time.Duration) {
 // expectReplies lets the primary work until all commands are answered, and checks the output.
 func (h *failoverHost) expectReplies(want string) {
 	h.t.Helper()
-	for end := h.now + int64(time.Minute); !h.conn.replies.idle() && h.now < end; h.step() {
+	for end := h.now + int64(time.Minute); !h.conn.replies.isEmpty() && h.now < end; h.step() {
 		h.execute(len(h.arrived))
 		h.reply(len(h.executed))
 	}
@@ -242,7 +242,7 @@ func TestPipelineIsExecutedOnceAndInOrder(t *testing.T) {
 
 func (h *failoverHost) runWithFaults(input []byte) {
 	var late []attempt // the replies of former primaries
-	for failovers := 0; len(input) > 0 || !h.conn.replies.idle(); h.step() {
+	for failovers := 0; len(input) > 0 || !h.conn.replies.isEmpty(); h.step() {
 		if h.now > int64(10*time.Minute) {
 			h.t.Fatalf("no end: %d replies are owed", h.conn.replies.size())
 		}
@@ -512,7 +512,7 @@ func TestTimeLimitsWithWriteIDs(t *testing.T) {
 				t.Fatalf("%s, refusal %d: the connection ended with %v", command, refusal, h.closed)
 			}
 			for i, reply := range replies {
-				if reply[0] != '-' || refusal == proto.ErrBusy && reply != overloaded {
+				if reply[0] != '-' || refusal == proto.ErrBusy && reply != overloadedReply {
 					t.Fatalf("%s, refusal %d: reply %d is %q", command, refusal, i, reply)
 				}
 			}

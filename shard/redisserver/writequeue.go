@@ -73,7 +73,7 @@ func (c *Conn) countQueued(bytes int) {
 // queueIsDue reports whether all commands before the queued writes are answered.
 func (c *Conn) queueIsDue() bool {
 	q := &c.queue
-	return len(q.list) > 0 && !q.sent && !c.closed && q.list[0].answer == c.replies.first
+	return len(q.list) > 0 && !q.sent && !c.closed && q.list[0].answer == c.replies.headNumber
 }
 
 // sendQueue starts the call of the queued writes if it is their turn.
@@ -97,7 +97,7 @@ func (c *Conn) sendQueue() {
 	call := c.prepare(&batch[0].scope, batch[0].answer, 0, true, home, &req)
 	if req.CrossTag {
 		call.crossing = &crossing{write: true}
-		c.replies.at(call.answer).awaitsOwnInvalidations()
+		c.replies.at(call.answer).markCrossTagWrite()
 	}
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
 		q.sent = false
@@ -113,7 +113,7 @@ func (c *Conn) sendQueue() {
 		return nil, true
 	}
 	c.calls.start(call)
-	c.unstall()
+	c.resumeInput()
 }
 
 // answerBatch answers the writes of a batch but the first, and returns the reply to that.
@@ -129,7 +129,7 @@ func (c *Conn) answerBatch(batch []queuedWrite, text []byte) (first []byte) {
 		if i == 0 {
 			first = reply
 		} else {
-			c.answered(w.answer, 0, reply)
+			c.fillReply(w.answer, 0, reply)
 		}
 	}
 	return first
@@ -137,5 +137,5 @@ func (c *Conn) answerBatch(batch []queuedWrite, text []byte) (first []byte) {
 
 // failsEveryWrite reports whether an error is about the cluster, and not about a command.
 func failsEveryWrite(text []byte) bool {
-	return string(text) == unknownOutcome || string(text) == timedOut || string(text) == overloaded
+	return string(text) == unknownOutcomeReply || string(text) == timedOutReply || string(text) == overloadedReply
 }
