@@ -208,7 +208,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 	if b.timeout > 0 && empty {
 		next = b.started + int64(b.timeout)
 	} else if b.timeout > 0 {
-		next = b.started + int64(max(b.timeout, b.conn.calls.longestWait()))
+		next = b.started + int64(max(b.timeout, b.conn.calls.maxTimeLimit()))
 	}
 	if now >= next {
 		b.reply = b.timeoutReply(empty || plantedbug.Is(EmptyWithoutRead))
@@ -218,8 +218,8 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		return next
 	}
 	if now >= b.trying.at {
-		if a := &b.trying.attempts; i != b.tryingAt || now-a.at > int64(b.conn.server.Limits.Failover) {
-			a.release() // the ID is that of another key, or so old that it could expire
+		if a := &b.trying.attempts; i != b.tryingAt || now-a.issuedAt > int64(b.conn.server.Limits.Failover) {
+			a.releaseID() // the ID is that of another key, or so old that it could expire
 		}
 		b.triedAt = now
 		b.try(i)
@@ -232,7 +232,7 @@ func (b *blocked) timeoutReply(empty bool) []byte {
 		return []byte(unblockedReply)
 	}
 	if !empty {
-		b.conn.stop()
+		b.conn.stopIfInputEnded()
 		return []byte(timedOutReply)
 	}
 	w := resp.Writer{V3: b.conn.v3}
@@ -257,12 +257,12 @@ func (b *blocked) try(i int) {
 	if b.queue != "" {
 		code = proto.CodeRedisWrite
 	}
-	if !b.send(&b.trying, code, hash, b.conn.encode(&b.conn.db.scope, nil, hash, &req)) {
+	if !b.send(&b.trying, code, hash, b.conn.encodeRequest(&b.conn.db.scope, nil, hash, &req)) {
 		b.attemptFailed(route.Unsent, proto.ErrOK)
 	}
 }
 
-// startOver makes the next attempt a new write, for another table or with other arguments. It
+// resetWriteID makes the next attempt a new write, for another table or with other arguments. It
 // returns false if it has ended the command instead, because an attempt may have taken an element.
 func (b *blocked) startOver() bool {
 	a := &b.trying.attempts
@@ -270,7 +270,7 @@ func (b *blocked) startOver() bool {
 		b.reply = []byte(unknownOutcomeReply)
 		b.conn.host.Soon()
 	}
-	a.release()
+	a.releaseID()
 	return b.reply == nil
 }
 
@@ -297,7 +297,7 @@ func (b *blocked) leave() {
 	}
 	b.conn.blocked = nil
 	b.memory.Clear()
-	b.trying.attempts.release()
+	b.trying.attempts.releaseID()
 	for i := range b.waits {
 		if w := &b.waits[i]; w.queued {
 			req := blocking.Request{Waiter: b.id, Key: w.key, Queue: b.queue, Leave: true}
@@ -322,7 +322,7 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 		return false
 	}
 	layout := keystore.LayoutNamed(view.Map.RedisLayout)
-	if t := &b.trying; layout != b.layout || t.attempts.otherTable(view.Map.App) {
+	if t := &b.trying; layout != b.layout || t.attempts.isForOtherTable(view.Map.App) {
 		if t.sent && t.attempts.Identified() || !b.startOver() { // the reply to an attempt comes first
 			return false
 		}
@@ -337,14 +337,14 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 		return false
 	}
 	// The sequence number is that of an ended call, so Conn.Reply passes the reply to take.
-	call := Call{Code: code, Seq: c.calls.unusedSeq(), Hash: proto.KeyHash(hash), Args: args, left: c.server.Limits.Reply}
+	call := Call{Code: code, Seq: c.calls.unusedSeq(), Hash: proto.KeyHash(hash), Args: args, timeLeft: c.server.Limits.Reply}
 	g := proto.GPID{App: view.Map.App, Part: r.part}
 	if code.TakesID() {
-		r.attempts.identify(c.host, g, c.host.Now())
+		r.attempts.issueID(c.host, g, c.host.Now())
 	}
 	call.ID, _ = r.attempts.link.Send(nil, route.Destination{}, route.OrderAll)
 	if r.attempts.Identified() {
-		c.calls.watch()
+		c.calls.enableRouteChecks()
 	}
 	r.seq, r.sent, r.at = call.Seq, true, c.host.Now()+int64(c.server.Limits.Reply)
 	if r != &b.trying {
@@ -387,7 +387,7 @@ func (b *blocked) attempted(r *proto.Reply) {
 		b.attemptFailed(route.Replied, r.Code())
 		return
 	}
-	b.trying.attempts.release()
+	b.trying.attempts.releaseID()
 	b.trying, b.failed = request{}, false
 	var m proto.ReadResponse
 	if m.DecodeResult(r.Body) != nil || m.Error != proto.StorageOK {
@@ -443,7 +443,7 @@ func (b *blocked) judge(r *request, write bool, outcome route.Outcome, code prot
 	if outcome == route.Late {
 		outcome = route.Lost // a read is repeated, and so is a write with an ID
 	}
-	v := r.attempts.judge(&c.calls, write, outcome, code, math.MaxInt64)
+	v := r.attempts.classifyFailure(&c.calls, write, outcome, code, math.MaxInt64)
 	if v.Suspect {
 		c.db.table.Suspect(r.part, r.seen)
 		v.Pause = min(v.Pause, maxReroutePause)

@@ -215,13 +215,13 @@ func (h *catalogHost) exchange(pipeline string) []string {
 func (h *catalogHost) expectAtRest() {
 	h.t.Helper()
 	c, l := h.conn, &h.conn.calls
-	if l.next != len(l.list) || l.busy != [2][buckets]uint16{} || l.behind != [buckets]uint16{} ||
-		l.crossing != 0 || l.window.requests != 0 {
+	if l.head != len(l.active) || l.activeByBucket != [2][hashBuckets]uint16{} || l.writePathReads != [hashBuckets]uint16{} ||
+		l.activeCrossTag != 0 || l.window.inFlight != 0 {
 		h.t.Errorf("calls are still counted: %+v", *l)
 	}
 	q := &c.queue
-	if !c.closed && (len(l.crossings) > 0 || c.exclusiveCommands != 0 || c.watching != 0 || q.sent || q.bytes != 0) {
-		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossings, c.exclusiveCommands, c.watching, *q)
+	if !c.closed && (len(l.crossTagUses) > 0 || c.exclusiveCommands != 0 || c.watching != 0 || q.sent || q.bytes != 0) {
+		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossTagUses, c.exclusiveCommands, c.watching, *q)
 	}
 	for g, s := range h.ids.streams {
 		if !s.Idle() {

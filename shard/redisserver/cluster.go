@@ -36,14 +36,14 @@ func (n Node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 const routingTimeout = time.Second
 
 // awaitMetadata retries the current command soon, unless it has already waited for patience.
-func (c *Conn) awaitMetadata(patience time.Duration) (waits bool) {
+func (c *Conn) awaitMetadata(limit time.Duration) (waits bool) {
 	if c.metadataWaitStart == 0 {
 		c.metadataWaitStart = max(c.host.Now(), 1)
 	}
-	if c.host.Now()-c.metadataWaitStart >= int64(patience) {
+	if c.host.Now()-c.metadataWaitStart >= int64(limit) {
 		return false
 	}
-	c.host.After(againPause, func() {
+	c.host.After(recheckInterval, func() {
 		if !c.closed {
 			c.resumeInput()
 		}
@@ -98,12 +98,12 @@ func nodeOf(m *sentinel.Member, bySlot bool) Node {
 
 // coversPartition reports whether whole-table commands on this server cover a partition. Redis Cluster
 // clients ask each server for its share.
-func (s *Server) coversPartition(t *routes.Table, m *route.Map, part int32) bool {
+func (s *Server) coversPartition(t *routes.Table, m *route.Map, partition int32) bool {
 	if !m.RedisSlots || !s.reachesClusterClients(t) {
 		return true
 	}
 	directory := s.Directory.Load()
-	return s.announcedOwner(directory, m, part) == directory.Self
+	return s.announcedOwner(directory, m, partition) == directory.Self
 }
 
 // reachesClusterClients reports whether clients in cluster mode, which have no SELECT, use a table.
@@ -113,8 +113,8 @@ func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == 
 // announcedOwner returns the server announced for a partition of a slot-layout table. Clients refuse to
 // work while a slot has no owner, so this server stands in for a missing primary. For a primary
 // without a Redis port, all servers name the same stand-in, so that its keys are listed once.
-func (s *Server) announcedOwner(directory *sentinel.Directory, m *route.Map, part int32) *sentinel.Member {
-	primary := cmp.Or(m.Entries[part].Primary, s.Address)
+func (s *Server) announcedOwner(directory *sentinel.Directory, m *route.Map, partition int32) *sentinel.Member {
+	primary := cmp.Or(m.Entries[partition].Primary, s.Address)
 	return cmp.Or(s.memberAt(directory, primary), directory.Live[0])
 }
 

@@ -87,7 +87,7 @@ type Server struct {
 	MaxBytes, MaxValue int
 	// Memory is the server's budget; nil means no limit.
 	Memory *membudget.Budget
-	// Limits has the timeouts of requests; see calls.deadline.
+	// Limits has the timeouts of requests; see callList.deadline.
 	Limits timelimit.Limits
 	// Self is the ID of this server.
 	Self string
@@ -142,7 +142,7 @@ type Conn struct {
 	replies replyQueue
 	writer  resp.Writer // saves an allocation in say
 	room    replyRoom
-	calls   calls
+	calls   callList
 	stores  stores
 	tags    tagSet // of the current command, in the spread layout
 	queue   writeQueue
@@ -177,7 +177,7 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c := &Conn{server: s, host: h, owner: h.Owner(), id: id, db: database{server: s}, stats: statsRecorder{Loop: h.Inspection()}}
 	c.replies = replyQueue{host: h, stats: &c.stats}
 	c.room.Reservation = h.Reservation()
-	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
+	c.calls = callList{conn: c, rand: route.Rand(seed), window: window{limit: initialWindow}}
 	c.calls.memory = s.Memory.Account(membudget.Requests, c.owner)
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scriptCache, in: &c.db.scope}, points{conn: c}
 	c.txMemory = s.Memory.Claim(membudget.Transactions, c.owner)

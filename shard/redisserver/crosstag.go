@@ -14,7 +14,7 @@ import (
 // In the spread layout, a command or transaction with several hash keys is one request to the
 // primary of its first key, which coordinates it (package crosstag). No primary orders it among the
 // other requests of its connection, so it runs only while none of those shares a hash key with it.
-// It is in no chain of write IDs, and not counted in calls.busy.
+// It is in no chain of write IDs, and not counted in callList.activeByBucket.
 //
 // Commands on different hash keys run concurrently, except for the writes that a consumer may wait
 // for: a write across hash keys, a transaction, a script, and a command that Announces or Signals.
@@ -84,39 +84,39 @@ func (x *crossings) count(hashes []uint64, write bool, n int32) {
 
 // crossing is the part of a Call that crosses hash keys.
 type crossing struct {
-	hashes []uint64 // as counted in calls.crossings
+	hashes []uint64 // as counted in callList.crossTagUses
 	write  bool
 }
 
 // cross makes a call that has yet to start one across the hash keys of a set.
-func (l *calls) cross(call *Call, tags *tagSet) {
-	call.crossing = &crossing{write: call.write}
+func (l *callList) cross(call *Call, tags *tagSet) {
+	call.crossTag = &crossing{write: call.isWrite}
 	if tags.wide {
-		call.alone = true
+		call.isExclusive = true
 		l.conn.exclusiveCommands++
 	} else {
-		call.crossing.hashes = slices.Clone(tags.hashes)
-		l.crossings.count(tags.hashes, call.write, 1)
+		call.crossTag.hashes = slices.Clone(tags.hashes)
+		l.crossTagUses.count(tags.hashes, call.isWrite, 1)
 	}
-	if call.write {
-		l.conn.stores.addSpread(call.answer)
-		l.conn.replies.at(call.answer).markCrossTagWrite()
+	if call.isWrite {
+		l.conn.stores.addSpread(call.replyNumber)
+		l.conn.replies.at(call.replyNumber).markCrossTagWrite()
 	}
 }
 
 // crossLate is cross for a call that was built for another layout. Until it ends, no other call is
-// sent and no command starts; see followLayout.
-func (l *calls) crossLate(call *Call) {
-	*l.busyWith(call)--
-	if call.crossing == nil {
-		call.crossing = &crossing{write: call.write}
+// sent and no command starts; see adaptToLayout.
+func (l *callList) crossLate(call *Call) {
+	*l.activeCounter(call)--
+	if call.crossTag == nil {
+		call.crossTag = &crossing{write: call.isWrite}
 	}
-	*l.busyWith(call)++
+	*l.activeCounter(call)++
 }
 
-func (l *calls) uncross(call *Call) {
-	if x := call.crossing; x != nil {
-		l.crossings.count(x.hashes, x.write, -1)
+func (l *callList) uncross(call *Call) {
+	if x := call.crossTag; x != nil {
+		l.crossTagUses.count(x.hashes, x.write, -1)
 		x.hashes = nil
 	}
 }
@@ -143,13 +143,13 @@ func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 	}
 	follows := false
 	for _, hash := range tags.hashes {
-		uses := l.crossings[hash]
+		uses := l.crossTagUses[hash]
 		switch {
-		case uses.reads > 0, (write || tags.several) && l.reading(hash):
+		case uses.reads > 0, (write || tags.several) && l.hasActiveRead(hash):
 			return afterReplies
-		case l.behind[hash%buckets] > 0 && (tags.several || write && len(c.queue.list) > 0): // no chain orders them
+		case l.writePathReads[hash%hashBuckets] > 0 && (tags.several || write && len(c.queue.list) > 0): // no chain orders them
 			return afterReplies
-		case !write && (uses.writes > 0 || tags.several && l.writing(hash) || l.readWaits(hash)):
+		case !write && (uses.writes > 0 || tags.several && l.hasActiveWrite(hash) || l.readMustWait(hash)):
 			return afterReplies
 		}
 		follows = follows || uses.writes > 0
@@ -179,7 +179,7 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 		c.guardNext()
 	}
 	// Without crossings, the queue is empty too.
-	if !cmd.placement.Spread && !signals && (len(c.calls.crossings) == 0 || plantedbug.Is(OvertakeCrossing)) {
+	if !cmd.placement.Spread && !signals && (len(c.calls.crossTagUses) == 0 || plantedbug.Is(OvertakeCrossing)) {
 		if c.couldOvertake(cmd) {
 			return postpone
 		}

@@ -89,8 +89,8 @@ func TestRetryOfAWriteAcrossTagsRepeatsNoOtherWrite(t *testing.T) {
 	}
 	h.answer(h.sent[1], proto.ErrOK, valueResult([]byte(":1\r\n")))
 	h.answer(h.sent[2], proto.ErrOK, valueResult([]byte(":2\r\n")))
-	if h.conn.calls.earlyBytes != 0 || h.conn.calls.window.requests != 1 {
-		t.Errorf("%d requests count as unanswered, want only the first", h.conn.calls.window.requests)
+	if h.conn.calls.earlyResultBytes != 0 || h.conn.calls.window.inFlight != 1 {
+		t.Errorf("%d requests count as unanswered, want only the first", h.conn.calls.window.inFlight)
 	}
 }
 
@@ -102,8 +102,8 @@ func TestWaitingWritesAreOneTransaction(t *testing.T) {
 		t.Fatalf("the second request is %+v", batch)
 	}
 	h.reply(proto.ErrOK, "*3\r\n:1\r\n+OK\r\n-WRONGTYPE\r\n")
-	if got := string(h.out); got != "+OK\r\n:1\r\n+OK\r\n-WRONGTYPE\r\n" || len(h.conn.calls.crossings) > 0 || h.conn.queue.bytes != 0 {
-		t.Errorf("replies %q; left over: %v, %d bytes", got, h.conn.calls.crossings, h.conn.queue.bytes)
+	if got := string(h.out); got != "+OK\r\n:1\r\n+OK\r\n-WRONGTYPE\r\n" || len(h.conn.calls.crossTagUses) > 0 || h.conn.queue.bytes != 0 {
+		t.Errorf("replies %q; left over: %v, %d bytes", got, h.conn.calls.crossTagUses, h.conn.queue.bytes)
 	}
 }
 

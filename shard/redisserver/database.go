@@ -18,7 +18,7 @@ import (
 type scope struct {
 	table    *routes.Table
 	geoIndex *routes.Table // the index of table, if it is a geo table
-	// layout is the layout for which the command's requests are built. Only calls.followLayout
+	// layout is the layout for which the command's requests are built. Only callList.adaptToLayout
 	// changes it, when the table has been replaced.
 	layout keystore.Layout
 	// tracksReads says that the client may cache the keys that the command reads.

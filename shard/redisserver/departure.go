@@ -30,34 +30,34 @@ const (
 
 // departure is the state of a connection whose client has ended its input.
 type departure struct {
-	ended   bool
-	at      int64         // loop time of the end
-	waited  time.Duration // by then, for the next reply
-	routes  *route.Map    // by which that command was sent, if it has timed out
-	stopped bool
+	inputEnded      bool
+	endedAt         int64         // loop time of the end
+	waitAtEnd       time.Duration // by then, for the next reply
+	routesAtTimeout *route.Map    // by which that command was sent, if it has timed out
+	isStopped       bool
 
-	forgone   time.Duration // spent on calls that were abandoned since the end
-	forgoneAt int64         // loop time of the latest of them
+	abandonedWait   time.Duration // spent on calls that were abandoned since the end
+	lastAbandonedAt int64         // loop time of the latest of them
 }
 
-// timedOutReply reports whether the client may have given up on its commands.
-func (d *departure) timedOut() bool { return d.waited >= minClientTimeout }
+// mayHaveTimedOut reports whether the client may have given up on its commands.
+func (d *departure) mayHaveTimedOut() bool { return d.waitAtEnd >= minClientTimeout }
 
 // forbidsWait reports whether a request that began at a time must not wait for a route any longer.
 // A second is enough to refresh a stale route, and too short for a failover.
 func (d *departure) forbidsWait(began, now int64) bool {
-	return d.ended && (d.timedOut() || now-began >= int64(stuckAfter-d.forgone)) && !plantedbug.Is(WaitOutFailover)
+	return d.inputEnded && (d.mayHaveTimedOut() || now-began >= int64(stuckAfter-d.abandonedWait)) && !plantedbug.Is(WaitOutFailover)
 }
 
-// forgo counts the wait of a call that is abandoned. Several short ones would outlast a failover.
-func (c *Conn) forgo(call *Call) {
+// countAbandonedWait counts the wait of a call that is abandoned. Several short ones would outlast a failover.
+func (c *Conn) countAbandonedWait(call *Call) {
 	d, now := &c.departure, c.host.Now()
-	if d.ended && call.attempted {
-		d.forgone += time.Duration(now - max(call.began, d.forgoneAt))
-		d.forgoneAt = now
+	if d.inputEnded && call.wasAttempted {
+		d.abandonedWait += time.Duration(now - max(call.firstAttemptAt, d.lastAbandonedAt))
+		d.lastAbandonedAt = now
 	}
-	if d.forgone >= stuckAfter {
-		c.stop()
+	if d.abandonedWait >= stuckAfter {
+		c.stopIfInputEnded()
 	}
 }
 
@@ -67,55 +67,55 @@ func (c *Conn) Idle() bool { return c.replies.isEmpty() }
 // PeerEnded is called when the client has ended its input. Data still gets the rest of it.
 func (c *Conn) PeerEnded() {
 	d, l := &c.departure, &c.calls
-	d.ended, d.at = true, c.host.Now()
+	d.inputEnded, d.endedAt = true, c.host.Now()
 	if plantedbug.Is(DropInputAtHalfClose) {
-		c.stop()
+		c.stopIfInputEnded()
 	}
 	switch {
 	case c.blocked != nil:
-		d.waited = time.Duration(d.at - c.blocked.started)
-	case l.next < len(l.list) && l.list[l.next].attempted:
-		oldest := l.list[l.next]
-		d.waited = l.waited(oldest, d.at)
-		if d.timedOut() {
-			d.routes = oldest.seen
+		d.waitAtEnd = time.Duration(d.endedAt - c.blocked.started)
+	case l.head < len(l.active) && l.active[l.head].wasAttempted:
+		oldest := l.active[l.head]
+		d.waitAtEnd = l.waitTime(oldest, d.endedAt)
+		if d.mayHaveTimedOut() {
+			d.routesAtTimeout = oldest.routeMap
 		}
 	case c.metadataWaitStart != 0:
-		d.waited = time.Duration(d.at - c.metadataWaitStart)
+		d.waitAtEnd = time.Duration(d.endedAt - c.metadataWaitStart)
 	}
-	if !l.window.cautious(d.at) {
+	if !l.window.isBackingOff(d.endedAt) {
 		l.window.limit = maxWindow // so that the writes arrive before those of the next connection
 	}
 	// The end of a long pipeline also finds commands waiting, but it follows their input at once.
 	h, knowsSilence := c.host.(interface{ Silence() time.Duration })
 	silent := knowsSilence && h.Silence() >= minClientTimeout
-	patience := stuckAfter
-	if d.timedOut() && (!knowsSilence || silent) {
-		patience = minClientTimeout
+	limit := stuckAfter
+	if d.mayHaveTimedOut() && (!knowsSilence || silent) {
+		limit = minClientTimeout
 	}
-	c.host.After(0, func() { c.watchCrossings(patience) })
-	if d.timedOut() || silent {
+	c.host.After(0, func() { c.cancelSlowCrossTagWrites(limit) })
+	if d.mayHaveTimedOut() || silent {
 		c.host.After(0, c.stopIfStuck)
 	}
 	c.host.Soon()
 }
 
-// watchCrossings cancels the writes across hash keys that have been unanswered for some time. Only
+// cancelSlowCrossTagWrites cancels the writes across hash keys that have been unanswered for some time. Only
 // their homes know whether they wait for a lock or a failover. The others still get their replies.
-func (c *Conn) watchCrossings(patience time.Duration) {
+func (c *Conn) cancelSlowCrossTagWrites(limit time.Duration) {
 	if c.closed || plantedbug.Is(WaitOutFailover) {
 		return
 	}
-	before := c.host.Now() - int64(patience)
-	for _, call := range c.calls.list[c.calls.next:] {
-		if call != nil && call.crossing != nil && call.write && call.sent && call.began+int64(call.transferTime()) <= before {
+	before := c.host.Now() - int64(limit)
+	for _, call := range c.calls.active[c.calls.head:] {
+		if call != nil && call.crossTag != nil && call.isWrite && call.inFlight && call.firstAttemptAt+int64(call.transferTime()) <= before {
 			c.host.Cancel(call.Seq)
 		}
 	}
 	if b := c.blocked; b != nil && b.crosses && b.trying.sent && b.triedAt <= before {
 		c.host.Cancel(b.trying.seq)
 	}
-	c.host.After(minClientTimeout, func() { c.watchCrossings(patience) })
+	c.host.After(minClientTimeout, func() { c.cancelSlowCrossTagWrites(limit) })
 }
 
 // stopIfStuck stops the connection of a client that may have timed out as soon as any request stays
@@ -126,25 +126,25 @@ func (c *Conn) stopIfStuck() {
 		return
 	}
 	l, left := &c.calls, stuckAfter
-	if l.next < len(l.list) && l.list[l.next].attempted {
-		left += l.list[l.next].transferTime() - l.waited(l.list[l.next], c.host.Now())
+	if l.head < len(l.active) && l.active[l.head].wasAttempted {
+		left += l.active[l.head].transferTime() - l.waitTime(l.active[l.head], c.host.Now())
 	}
 	if left > 0 {
 		c.host.After(left, c.stopIfStuck)
 	} else {
-		c.stop()
+		c.stopIfInputEnded()
 	}
 }
 
-// waited does not count the time in which a call of a long pipeline has waited for its predecessors.
-func (l *calls) waited(call *Call, now int64) time.Duration {
-	return time.Duration(now - max(call.began, l.progress.before(call.place)))
+// waitTime does not count the time in which a call of a long pipeline has waited for its predecessors.
+func (l *callList) waitTime(call *Call, now int64) time.Duration {
+	return time.Duration(now - max(call.firstAttemptAt, l.progress.restartedAt(call.firstSeq)))
 }
 
 // InputConsumed is called when Data has had all commands.
 func (c *Conn) InputConsumed() {
 	switch {
-	case c.replies.pipeline.pendingWrites == 0 && c.calls.allSentBefore(c.departure.at-int64(abandonedAfter)):
+	case c.replies.pipeline.pendingWrites == 0 && c.calls.allSentBefore(c.departure.endedAt-int64(abandonedAfter)):
 		c.host.Close(io.EOF)
 	case c.closeReason == nil:
 		c.closeAfterReplies(io.EOF)
@@ -152,18 +152,18 @@ func (c *Conn) InputConsumed() {
 }
 
 // allSentBefore reports whether there are calls, and all have begun before a time.
-func (l *calls) allSentBefore(at int64) bool {
-	return l.next < len(l.list) && !slices.ContainsFunc(l.list[l.next:], func(call *Call) bool {
-		return call != nil && (!call.attempted || call.began > at)
+func (l *callList) allSentBefore(at int64) bool {
+	return l.head < len(l.active) && !slices.ContainsFunc(l.active[l.head:], func(call *Call) bool {
+		return call != nil && (!call.wasAttempted || call.firstAttemptAt > at)
 	})
 }
 
-// stop makes a connection send no further request, if its client has ended its input.
-func (c *Conn) stop() {
-	if d := &c.departure; !d.ended || d.stopped || plantedbug.Is(WaitOutFailover) {
+// stopIfInputEnded makes a connection send no further request, if its client has ended its input.
+func (c *Conn) stopIfInputEnded() {
+	if d := &c.departure; !d.inputEnded || d.isStopped || plantedbug.Is(WaitOutFailover) {
 		return
 	}
-	c.departure.stopped = true
+	c.departure.isStopped = true
 	if c.closeReason == nil || c.closeReason == io.EOF {
 		c.closeReason = ErrStoppedByOutage
 	}
@@ -175,29 +175,29 @@ func (c *Conn) stop() {
 	})
 }
 
-// maySend reports whether a call gets another attempt.
-func (c *Conn) maySend(call *Call, now int64) bool {
+// mayAttempt reports whether a call gets another attempt.
+func (c *Conn) mayAttempt(call *Call, now int64) bool {
 	d := &c.departure
-	if !d.ended {
+	if !d.inputEnded {
 		return true
 	}
-	if call.rerouted && d.forbidsWait(call.began, now) || d.primaryChanged(call) {
-		c.stop()
+	if call.wasRerouted && d.forbidsWait(call.firstAttemptAt, now) || d.primaryChanged(call) {
+		c.stopIfInputEnded()
 	}
-	return !d.stopped
+	return !d.isStopped
 }
 
 // primaryChanged reports whether a call would go to another primary than when the client timed out.
 // A call across hash keys may involve any partition.
 func (d *departure) primaryChanged(call *Call) bool {
-	old, m := d.routes, call.table.View().Map
+	old, m := d.routesAtTimeout, call.table.View().Map
 	if old == nil || m == nil || old.App != m.App {
 		return false
 	}
 	changed := func(hash uint64) bool {
 		return old.Entries[old.Partition(hash)].Primary != m.Entries[m.Partition(hash)].Primary
 	}
-	for part := 0; call.crossing != nil && part < len(m.Entries); part++ {
+	for part := 0; call.crossTag != nil && part < len(m.Entries); part++ {
 		if changed(uint64(part)) {
 			return true
 		}
@@ -208,7 +208,7 @@ func (d *departure) primaryChanged(call *Call) bool {
 // awaitCluster is await for information that only the meta servers or the primaries have.
 func (c *Conn) awaitCluster() (waits bool) {
 	if c.metadataWaitStart != 0 && c.departure.forbidsWait(c.metadataWaitStart, c.host.Now()) {
-		c.stop()
+		c.stopIfInputEnded()
 		return true
 	}
 	return c.awaitMetadata(c.server.Limits.Reply)
@@ -218,5 +218,5 @@ func (c *Conn) awaitCluster() (waits bool) {
 // be left to take the element. As in Redis, the end of the input ends a command that waits.
 func (b *blocked) abandoned(now int64) bool {
 	c, d := b.conn, &b.conn.departure
-	return d.ended && (b.waited || d.stopped || d.timedOut() || c.host.Departed() || b.failed && d.forbidsWait(b.started, now))
+	return d.inputEnded && (b.waited || d.isStopped || d.mayHaveTimedOut() || c.host.Departed() || b.failed && d.forbidsWait(b.started, now))
 }

@@ -86,10 +86,10 @@ func TestHalfClosedConnectionRetriesWhileThePartitionServes(t *testing.T) {
 		"slow primary": func(h *failoverHost) { h.pass(3 * time.Second) },
 	} {
 		h, want := newFailoverHost(t, 1), ""
-		for i := range 2 * firstWindow {
+		for i := range 2 * initialWindow {
 			want += fmt.Sprint(":", i+1, " ")
 		}
-		rest := h.halfClose(strings.Repeat("incr k;", 2*firstWindow)+"ping", 0)
+		rest := h.halfClose(strings.Repeat("incr k;", 2*initialWindow)+"ping", 0)
 		fault(h)
 		if h.serveRest(rest) != want+"+PONG" || h.closed != io.EOF {
 			t.Errorf("%s: got %q, and then %v", name, h.out, h.closed)

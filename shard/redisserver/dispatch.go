@@ -14,7 +14,7 @@ import (
 // This file is the path of every command: Data parses it, and serve looks it up, authorizes,
 // admits, routes and executes it. A command after MULTI takes the same steps, and is queued in the
 // last one. Its rules come from its entry in the table of package redis, whose scripts apply the
-// same ones. Conn.encode encodes every request to a primary, and replies leave through replyQueue.
+// same ones. Conn.encodeRequest encodes every request to a primary, and replies leave through replyQueue.
 
 // command is the command that a connection is serving. It and its words are valid only until serve
 // returns.
@@ -127,7 +127,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	}
 	c.hasBacklog = false
 	pipe.endBurst(now)
-	c.calls.outage.end()
+	c.calls.outage.clearInputOverdue()
 	if c.timeoutReplyDeferred {
 		c.flushReplies()
 	}
@@ -232,23 +232,23 @@ func (c *Conn) admit(cmd *command) verdict {
 	if c.onSentinelPort { // its commands need no table, and never overlap
 		return proceed
 	}
-	if c.departure.ended && cmd.onlyReads() && c.host.Departed() {
+	if c.departure.inputEnded && cmd.onlyReads() && c.host.Departed() {
 		return "ERR the client has disconnected" // the reply could not be delivered
 	}
 	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
-		if now := c.host.Now(); !c.calls.outage.lasts(now) {
+		if now := c.host.Now(); !c.calls.outage.isInputOverdue(now) {
 			if c.awaitCluster() {
 				return postpone
 			}
-			c.calls.outage.begin(now)
+			c.calls.outage.markInputOverdue(now)
 		}
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
-	if c.db.layout != c.calls.layout || c.calls.relaid { // commands are ordered by their hash keys
+	if c.db.layout != c.calls.layout || c.calls.hasRebuiltCall { // commands are ordered by their hash keys
 		if !c.replies.isEmpty() {
 			return postpone
 		}
-		c.calls.layout, c.calls.relaid = c.db.layout, false
+		c.calls.layout, c.calls.hasRebuiltCall = c.db.layout, false
 	}
 	switch {
 	case cmd.inTransaction:
@@ -265,7 +265,7 @@ func (c *Conn) admit(cmd *command) verdict {
 func (c *Conn) route(cmd *command) verdict {
 	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.inTransaction
 	switch {
-	case len(c.calls.crossings) > 0 && c.awaitsCrossings(cmd):
+	case len(c.calls.crossTagUses) > 0 && c.awaitsCrossings(cmd):
 		return postpone
 	case onPrimary && c.db.geoIndex != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
@@ -323,22 +323,22 @@ func forward(c *Conn, cmd *command) verdict {
 	case cmd.placement.Spread && !c.db.layout.Spread:
 		return split(c, cmd)
 	default:
-		c.calls.start(c.callFor(cmd))
+		c.calls.start(c.prepareCommandCall(cmd))
 	}
 	return proceed
 }
 
-// callFor reserves the reply to a command that is one request, and prepares its call.
-func (c *Conn) callFor(cmd *command) *Call {
+// prepareCommandCall reserves the reply to a command that is one request, and prepares its call.
+func (c *Conn) prepareCommandCall(cmd *command) *Call {
 	number := c.replies.reserve()
-	call := c.prepare(&c.db.scope, number, 0, cmd.isWrite, cmd.placement.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.placement.Spread})
+	call := c.prepareCall(&c.db.scope, number, 0, cmd.isWrite, cmd.placement.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.placement.Spread})
 	if cmd.placement.Spread {
 		c.calls.cross(call, &c.tags)
 	} else if cmd.isWrite && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {
 		c.stores.add(call.Hash, number)
 	}
 	if cmd.placement.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {
-		call.key = maphash.Bytes(keySeed, cmd.placement.First)
+		call.keyFingerprint = maphash.Bytes(keySeed, cmd.placement.First)
 	}
 	return call
 }

@@ -110,11 +110,11 @@ func flush(c *Conn, tables []*routes.Table) {
 	c.exclusiveCommands++
 	left := len(tables)
 	for i, t := range tables {
-		call := c.walk(number, true, wiper())
-		step := call.turn
-		call.piece, call.table = i, t
+		call := c.prepareWalk(number, true, wiper())
+		step := call.convertReply
+		call.replyPart, call.table = i, t
 		auditFlush(c, t, "started") // the client may hang up before the end
-		call.turn = func(call *Call, text []byte) ([]byte, bool) {
+		call.convertReply = func(call *Call, text []byte) ([]byte, bool) {
 			text, done := step(call, text)
 			if !done {
 				return nil, false

@@ -31,7 +31,7 @@ func functionCommand(c *Conn, cmd *command) verdict {
 	stored.Command = redis.Find(stored.words[0])
 	stored.placement, _ = stored.Place(c.db.layout, stored.words)
 	if !cmd.inTransaction {
-		scriptUse{changes: cmd.isWrite}.start(c, c.callFor(&stored), true)
+		scriptUse{changes: cmd.isWrite}.start(c, c.prepareCommandCall(&stored), true)
 		return proceed
 	}
 	t := c.transaction

@@ -11,33 +11,33 @@ import (
 // GET and the parts of a split MGET use the native GET, which is cheaper than a Redis command.
 
 func getString(c *Conn, cmd *command) verdict {
-	c.get(&c.db.scope, c.replies.reserve(), 0, cmd.placement.Hash, cmd.words[1])
+	c.startGet(&c.db.scope, c.replies.reserve(), 0, cmd.placement.Hash, cmd.words[1])
 	return proceed
 }
 
-// get reads a string. If a write to the same hash key is in flight, the read is ordered behind it
+// startGet reads a string. If a write to the same hash key is in flight, the read is ordered behind it
 // as a Redis command. Only such a command can be tracked.
-func (c *Conn) get(in *scope, number uint64, piece int, hash, name []byte) {
+func (c *Conn) startGet(in *scope, number uint64, part int, hash, name []byte) {
 	h := proto.KeyHash(hash)
-	if c.calls.writing(h) || c.cache.tracksReads(in) {
+	if c.calls.hasActiveWrite(h) || c.cache.tracksReads(in) {
 		req, turn := getAsCommand(c.replies.at(number), name)
-		call := c.prepare(in, number, piece, false, hash, &req)
-		call.turn = turn
+		call := c.prepareCall(in, number, part, false, hash, &req)
+		call.convertReply = turn
 		c.calls.start(call)
 		return
 	}
 	call := c.calls.new(in)
-	call.Code, call.Hash, call.answer, call.piece = proto.CodeGet, h, number, piece
+	call.Code, call.Hash, call.replyNumber, call.replyPart = proto.CodeGet, h, number, part
 	call.Args = redis.AppendStringArg(call.Args, hash, name)
 	c.calls.start(call)
 }
 
-// gotString takes the reply to a native GET, and reports whether it has a known status.
-func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
-	switch a := c.replies.at(call.answer); {
+// handleGetResult takes the reply to a native GET, and reports whether it has a known status.
+func (c *Conn) handleGetResult(call *Call, m *proto.ReadResponse) bool {
+	switch a := c.replies.at(call.replyNumber); {
 	case m.Error == proto.StorageOK:
 		c.stats.Keyspace.Hits++
-		c.calls.finish(call, c.replies.encodeString(call.answer, call.piece, m.Value))
+		c.calls.finish(call, c.replies.encodeString(call.replyNumber, call.replyPart, m.Value))
 	case m.Error == proto.StorageNotFound && a.split != redis.Whole:
 		c.stats.Keyspace.Misses++
 		w := resp.Writer{V3: c.v3}
@@ -47,7 +47,7 @@ func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 		// The key may have another type; for the second status see keystore.Uncertain.
 		hash, name := redis.StringArg(call.Args)
 		req, turn := getAsCommand(a, name)
-		call.Code, call.Args, call.turn = proto.CodeRedisRead, c.encode(&call.scope, nil, hash, &req), turn
+		call.Code, call.Args, call.convertReply = proto.CodeRedisRead, c.encodeRequest(&call.scope, nil, hash, &req), turn
 		c.calls.sendSoon(call)
 	default:
 		return false
@@ -55,7 +55,7 @@ func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 	return true
 }
 
-// getAsCommand returns the Redis command that reads a string for an answer, and its Call.turn.
+// getAsCommand returns the Redis command that reads a string for an answer, and its Call.convertReply.
 func getAsCommand(a *pendingReply, name []byte) (proto.RedisRequest, func(*Call, []byte) ([]byte, bool)) {
 	if a.split == redis.Whole {
 		return proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte("get"), name)}, nil

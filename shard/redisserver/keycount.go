@@ -18,7 +18,7 @@ import (
 // dbsize adds up the exact counts of the partitions.
 func dbsize(c *Conn, _ *command) verdict {
 	var total int
-	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
+	c.calls.startExclusive(c.prepareWalk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
 			total = 0
 			return c.db.coveredPartitions(m)
@@ -213,17 +213,17 @@ type countRun struct {
 
 func (r *countRun) request() {
 	c := r.conn
-	call := c.partition(0, r.part, false, r.command()...)
+	call := c.preparePartitionCall(0, r.part, false, r.command()...)
 	call.table = r.table
 	outdated := false
-	call.aim = func(m *route.Map) (reply []byte) {
+	call.beforeAttempt = func(m *route.Map) (reply []byte) {
 		if outdated = m != r.routing && (m.App != r.app || !slices.Equal(m.Serving(), r.serving)); outdated {
 			return []byte(tableReplacedReply)
 		}
-		c.direct(call, m, m.Share(r.part))
+		c.routeToShare(call, m, m.Share(r.part))
 		return nil
 	}
-	call.then = func(result, _ []byte) {
+	call.onResult = func(result, _ []byte) {
 		var m proto.ReadResponse
 		r.call = nil
 		if outdated {
@@ -319,11 +319,11 @@ func (r *countRun) end() {
 	}
 	r.conn.server.keyCounts.store(r.table.Name, r.keyCount)
 	mean := r.mean()
-	for _, part := range r.serving {
+	for _, partition := range r.serving {
 		switch {
-		case !r.conn.server.coversPartition(r.table, r.routing, part):
-		case r.counts[part] != notCounted:
-			total += r.counts[part]
+		case !r.conn.server.coversPartition(r.table, r.routing, partition):
+		case r.counts[partition] != notCounted:
+			total += r.counts[partition]
 		case r.estimates && !r.single:
 			total += mean
 		}

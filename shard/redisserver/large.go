@@ -55,7 +55,7 @@ func (l *largeCommands) execute(cmd *command) verdict {
 		}
 	case !l.reserve(bytes):
 		l.wanted, l.since = bytes, c.host.Now()
-		c.host.After(roomPause, l.retry)
+		c.host.After(roomCheckInterval, l.retry)
 		return postpone
 	}
 	if !l.staging.ready(c, cmd) {
@@ -93,7 +93,7 @@ func (l *largeCommands) retry() {
 	case c.host.Now()-l.since >= int64(maxCommandWait):
 		l.expired = true
 	default:
-		c.host.After(roomPause, l.retry)
+		c.host.After(roomCheckInterval, l.retry)
 		return
 	}
 	l.wanted = 0

@@ -85,19 +85,19 @@ func (c *Conn) updateMemoryOwner() {
 	}
 }
 
-// roomPause is how often a crowded connection without requests in flight checks for room.
-const roomPause = 2 * time.Millisecond
+// roomCheckInterval is how often a crowded connection without requests in flight checks for room.
+const roomCheckInterval = 2 * time.Millisecond
 
 // hasRoom reports whether there is memory for the reply to a call. If not, the call waits.
-func (l *calls) hasRoom(call *Call) bool {
+func (l *callList) hasRoom(call *Call) bool {
 	// The time limit of other retries does not stop for a slow client.
-	if call.attempted && call.refusal != proto.ErrCapacityExceeded || !l.conn.host.Crowded() {
+	if call.wasAttempted && call.lastRefusal != proto.ErrCapacityExceeded || !l.conn.host.Crowded() {
 		return true
 	}
-	if l.window.requests == 0 && !l.awaitsRoom {
-		l.awaitsRoom = true
-		l.conn.host.After(roomPause, func() {
-			l.awaitsRoom = false
+	if l.window.inFlight == 0 && !l.roomTimerSet {
+		l.roomTimerSet = true
+		l.conn.host.After(roomCheckInterval, func() {
+			l.roomTimerSet = false
 			l.sendWaiting()
 		})
 	}
@@ -107,15 +107,15 @@ func (l *calls) hasRoom(call *Call) bool {
 // maxRoomWait limits the time for which a call waits for the replies of other connections.
 const maxRoomWait = 2 * time.Minute
 
-// drainWatch observes whether the clients of the server read their large replies.
-type drainWatch struct {
-	count uint64
-	until int64 // they count as reading before this time
+// drainObserver observes whether the clients of the server read their large replies.
+type drainObserver struct {
+	count         uint64
+	drainingUntil int64 // they count as reading before this time
 }
 
 // expectsRoom reports whether a call that has found no memory for its reply can expect some: its
 // client has replies to read, or other clients are reading theirs.
-func (l *calls) expectsRoom(call *Call) bool {
+func (l *callList) expectsRoom(call *Call) bool {
 	if h, ok := l.conn.host.(interface{ Unsent() int }); ok && h.Unsent() > 0 {
 		return true
 	}
@@ -123,16 +123,16 @@ func (l *calls) expectsRoom(call *Call) bool {
 	if budget == nil {
 		return false
 	}
-	if count := budget.Drains(); count != l.readers.count {
-		l.readers = drainWatch{count: count, until: now + int64(l.conn.server.Limits.Reply)}
+	if count := budget.Drains(); count != l.drains.count {
+		l.drains = drainObserver{count: count, drainingUntil: now + int64(l.conn.server.Limits.Reply)}
 	}
-	return now < l.readers.until && now-call.began < int64(maxRoomWait)
+	return now < l.drains.drainingUntil && now-call.firstAttemptAt < int64(maxRoomWait)
 }
 
-// mustDrop reports whether the reply to a read has no room, so that the read has to be repeated.
+// mustDropResult reports whether the reply to a read has no room, so that the read has to be repeated.
 // That happens if replies are much larger than expected.
-func (l *calls) mustDrop(call *Call, bytes int) bool {
-	return bytes > membudget.Tiny && !call.write && !l.conn.host.MayKeep(bytes, l.list[l.next] == call)
+func (l *callList) mustDropResult(call *Call, bytes int) bool {
+	return bytes > membudget.Tiny && !call.isWrite && !l.conn.host.MayKeep(bytes, l.active[l.head] == call)
 }
 
 // releaseInput drops the views into the input, which would keep a large buffer in memory.

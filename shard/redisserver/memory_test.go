@@ -107,7 +107,7 @@ func TestLargeCommandWaitsInTheInputForMemory(t *testing.T) {
 	if held() != 0 {
 		t.Fatalf("an answered command holds %d bytes", held())
 	}
-	second.now += int64(roomPause)
+	second.now += int64(roomCheckInterval)
 	second.step()
 	if second.held || offer(second, mget) != len(mget) || held() < 10_000*largeWordBytes {
 		t.Fatalf("the waiting command has not started: %d bytes", held())

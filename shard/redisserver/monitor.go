@@ -104,9 +104,9 @@ func (m *monitor) tables() (names []string) {
 func (m *monitor) checkRights(done func(failure []byte)) {
 	c, left, refusal := m.conn, len(m.readable), errorText(proto.ErrACLDeny)
 	for _, name := range slices.Sorted(maps.Keys(m.readable)) {
-		call := c.partition(0, 0, false, []byte(redis.NotifyFlags))
+		call := c.preparePartitionCall(0, 0, false, []byte(redis.NotifyFlags))
 		call.table = c.server.Routes.Table(name)
-		call.then = func(_, failure []byte) {
+		call.onResult = func(_, failure []byte) {
 			if failure == nil {
 				m.readable[name] = true
 			} else if bytes.HasPrefix(failure, []byte("-NO")) { // NOPERM or NOAUTH

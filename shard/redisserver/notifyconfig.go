@@ -52,8 +52,8 @@ func configure(c *Conn, cmd *command) verdict {
 }
 
 func getNotifications(c *Conn, words [][]byte) {
-	call := c.partition(c.replies.reserve(), 0, false, []byte(redis.NotifyFlags))
-	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+	call := c.preparePartitionCall(c.replies.reserve(), 0, false, []byte(redis.NotifyFlags))
+	call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
 		w := resp.Writer{V3: c.v3}
 		if letters, _, _ := resp.Cut(text); letters.IsString() {
 			c.writeConfig(words, &w, [2]string{notifyParameter, string(letters.Text)})
@@ -62,7 +62,7 @@ func getNotifications(c *Conn, words [][]byte) {
 		}
 		return w.B, true
 	}
-	c.calls.startAlone(call)
+	c.calls.startExclusive(call)
 }
 
 // settingChange is a CONFIG SET under way.
@@ -100,33 +100,33 @@ func setNotifications(c *Conn, cmd *command) verdict {
 }
 
 // await replies when the partitions from part on have the value.
-func (s *settingChange) await(part int32) {
+func (s *settingChange) await(partition int32) {
 	c := s.conn
-	if m := c.db.table.View().Map; m != nil && int(part) >= len(m.Entries) {
+	if m := c.db.table.View().Map; m != nil && int(partition) >= len(m.Entries) {
 		s.reply(okReply)
 		return
 	}
-	s.ask(part, func(has bool) {
+	s.ask(partition, func(has bool) {
 		switch {
 		case has:
-			s.await(part + 1)
+			s.await(partition + 1)
 		case c.host.Now() > s.until:
 			s.reply([]byte(settingDelayedReply))
 		default:
-			c.host.After(settingPause, func() { s.await(part) })
+			c.host.After(settingPause, func() { s.await(partition) })
 		}
 	})
 }
 
 // ask finds out whether a partition has the value, or replies with an error. done may send further
 // requests.
-func (s *settingChange) ask(part int32, done func(has bool)) {
+func (s *settingChange) ask(partition int32, done func(has bool)) {
 	c := s.conn
 	if c.closed {
 		return
 	}
-	call := c.partition(0, part, false, []byte(redis.NotifyFlags))
-	call.then = func(result, failure []byte) {
+	call := c.preparePartitionCall(0, partition, false, []byte(redis.NotifyFlags))
+	call.onResult = func(result, failure []byte) {
 		var m proto.ReadResponse
 		var letters resp.Reply
 		if failure == nil && m.DecodeResult(result) == nil {
@@ -143,7 +143,7 @@ func (s *settingChange) ask(part int32, done func(has bool)) {
 			switch {
 			case failure == nil:
 				done(has)
-			case part > 0 && bytes.Equal(failure, errorText(proto.ErrObjectNotFound)) && c.host.Now() <= s.until:
+			case partition > 0 && bytes.Equal(failure, errorText(proto.ErrObjectNotFound)) && c.host.Now() <= s.until:
 				s.await(0) // a merge has replaced the table by one with fewer partitions
 			default:
 				s.reply(failure)

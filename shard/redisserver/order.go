@@ -13,17 +13,17 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 	if cmd.placement.Spread {
 		cmd.EachKey(cmd.words, func(i int) bool {
 			hash := proto.KeyHash(c.db.layout.HashKey(cmd.words[i]))
-			waits = waits || cmd.isWrite && c.calls.reading(hash) || !cmd.isWrite && c.calls.readWaits(hash)
+			waits = waits || cmd.isWrite && c.calls.hasActiveRead(hash) || !cmd.isWrite && c.calls.readMustWait(hash)
 			return !waits
 		})
 		return waits
 	}
 	if !cmd.isWrite {
-		return waits || c.calls.identifies && c.calls.readWaits(proto.KeyHash(cmd.placement.Hash))
+		return waits || c.calls.usesWriteIDs && c.calls.readMustWait(proto.KeyHash(cmd.placement.Hash))
 	}
 	hash := proto.KeyHash(cmd.placement.Hash)
 	mayWriteKeys := cmd.placement.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys
-	return waits || mayWriteKeys && c.calls.reading(hash) ||
+	return waits || mayWriteKeys && c.calls.hasActiveRead(hash) ||
 		cmd.Has(redis.Announces) && c.stores.unanswered(hash, &c.replies)
 }
 

@@ -381,7 +381,7 @@ func (p *partition) one(t testing.TB, line string) string {
 // TestOnlyWritesOfItsKeyOvertakeAWrite has more keys than buckets, some of one hash tag, each
 // written once, and partitions that refuse much.
 func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
-	const keys = 4 * buckets
+	const keys = 4 * hashBuckets
 	for seed := range uint64(10) {
 		h := newFakeHost(t, seed)
 		h.refuses = 20

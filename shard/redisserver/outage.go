@@ -12,15 +12,15 @@ import (
 // attempt, and none at a partition that has just failed. Otherwise a pipeline would take the time
 // limit once for each window of commands.
 type outage struct {
-	until  int64 // the commands in the input are overdue before this time
-	failed map[partitionOf]partitionFailure
+	inputOverdueUntil int64 // the commands in the input are overdue before this time
+	failures          map[tablePartition]partitionFailure
 
-	calls       uint64 // started so far
-	lastOverdue uint64
-	failedAt    int64
+	startedCalls  uint64 // started so far
+	lastOverdue   uint64
+	lastFailureAt int64
 }
 
-type partitionOf struct {
+type tablePartition struct {
 	table *routes.Table
 	index int32
 }
@@ -31,43 +31,43 @@ type partitionFailure struct {
 	at      int64
 }
 
-// outageMemory bounds the time for which input is overdue, since a stream of commands never ends.
-const outageMemory = time.Second
+// maxOverduePeriod bounds the time for which input is overdue, since a stream of commands never ends.
+const maxOverduePeriod = time.Second
 
-// begin makes the waiting input overdue.
-func (o *outage) begin(now int64) { o.until = now + int64(outageMemory) }
+// markInputOverdue makes the waiting input overdue.
+func (o *outage) markInputOverdue(now int64) { o.inputOverdueUntil = now + int64(maxOverduePeriod) }
 
-// end is called when no input is left.
-func (o *outage) end() { o.until = 0 }
+// clearInputOverdue is called when no input is left.
+func (o *outage) clearInputOverdue() { o.inputOverdueUntil = 0 }
 
-func (o *outage) lasts(now int64) bool { return now < o.until }
+func (o *outage) isInputOverdue(now int64) bool { return now < o.inputOverdueUntil }
 
-// number returns the number of a call that starts now.
-func (o *outage) number(now int64) uint64 {
-	o.calls++
-	if o.lasts(now) {
-		o.lastOverdue = o.calls
+// nextStartNumber returns the number of a call that starts now.
+func (o *outage) nextStartNumber(now int64) uint64 {
+	o.startedCalls++
+	if o.isInputOverdue(now) {
+		o.lastOverdue = o.startedCalls
 	}
-	return o.calls
+	return o.startedCalls
 }
 
-// overdue reports whether a call gets a single attempt. A write in doubt keeps the time limit that
+// isOverdue reports whether a call gets a single attempt. A write in doubt keeps the time limit that
 // was running at the latest failure.
-func (o *outage) overdue(call *Call) bool {
-	return call.number <= o.lastOverdue && !call.followUp && (!call.attempts.InDoubt() || call.began >= o.failedAt)
+func (o *outage) isOverdue(call *Call) bool {
+	return call.startNumber <= o.lastOverdue && !call.isFollowUp && (!call.retry.InDoubt() || call.firstAttemptAt >= o.lastFailureAt)
 }
 
-// fail makes the started calls overdue, and records the refusal for those of a partition.
-func (o *outage) fail(p partitionOf, refusal proto.ErrCode, now int64) {
-	if o.failed == nil {
-		o.failed = map[partitionOf]partitionFailure{}
+// recordFailure makes the started calls overdue, and records the refusal for those of a partition.
+func (o *outage) recordFailure(p tablePartition, refusal proto.ErrCode, now int64) {
+	if o.failures == nil {
+		o.failures = map[tablePartition]partitionFailure{}
 	}
-	o.failed[p], o.lastOverdue, o.failedAt = partitionFailure{refusal, now}, o.calls, now
+	o.failures[p], o.lastOverdue, o.lastFailureAt = partitionFailure{refusal, now}, o.startedCalls, now
 }
 
-// failure reports whether a partition has just failed, and with which refusal. A failure outlasts
+// recentFailure reports whether a partition has just failed, and with which refusal. A failure outlasts
 // the next timeout, so that two silent partitions do not take turns in delaying a pipeline.
-func (o *outage) failure(p partitionOf, now int64, timeout time.Duration) (refusal proto.ErrCode, failed bool) {
-	f, ok := o.failed[p]
-	return f.refusal, ok && now-f.at < int64(timeout+outageMemory)
+func (o *outage) recentFailure(p tablePartition, now int64, timeout time.Duration) (refusal proto.ErrCode, failed bool) {
+	f, ok := o.failures[p]
+	return f.refusal, ok && now-f.at < int64(timeout+maxOverduePeriod)
 }

@@ -133,7 +133,7 @@ func (p *points) writeString(t *geoindex.Tables, words [][]byte, rule redis.Poin
 			guard[2] = []byte("0")
 		}
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, append(guard, words...)...)}
-		r := []geoindex.Request{{Code: proto.CodeRedisWrite, Hash: proto.KeyHash(key.Hash), Args: p.conn.encode(&p.conn.db.scope, nil, key.Hash, &req)}}
+		r := []geoindex.Request{{Code: proto.CodeRedisWrite, Hash: proto.KeyHash(key.Hash), Args: p.conn.encodeRequest(&p.conn.db.scope, nil, key.Hash, &req)}}
 		t.Store.Do(r)
 		if r[0].Err != nil {
 			return false, r[0].Err

@@ -21,13 +21,13 @@ func TestProgressOfEarlierCalls(t *testing.T) {
 			open, restarted[seq] = append(open, seq), now-1
 		}
 		i := random.IntN(inFlight)
-		p.executed(open[i], open[0], now)
+		p.recordExecution(open[i], open[0], now)
 		open = slices.Delete(open, i, i+1)
 		for _, later := range open[i:] {
 			restarted[later] = now
 		}
 		for _, call := range open {
-			if got := p.before(call); got != restarted[call] {
+			if got := p.restartedAt(call); got != restarted[call] {
 				t.Fatalf("at %d call %d was restarted at %d, want %d", now, call, got, restarted[call])
 			}
 		}

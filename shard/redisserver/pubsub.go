@@ -250,8 +250,8 @@ func (c *Conn) withReadPermission(answer func(failure []byte, reply func([]byte)
 		return
 	}
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.NotifyFlags))}
-	call := c.prepare(&c.db.scope, 0, 0, false, c.db.layout.HashKey(nil), &req)
-	call.then = func(_, failure []byte) {
+	call := c.prepareCall(&c.db.scope, 0, 0, false, c.db.layout.HashKey(nil), &req)
+	call.onResult = func(_, failure []byte) {
 		if !c.closed {
 			answer(failure, reply)
 		}

@@ -40,30 +40,30 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 	return all, last
 }
 
-// followLayout adapts a call to the layout of its table. It returns false if the call has ended
+// adaptToLayout adapts a call to the layout of its table. It returns false if the call has ended
 // instead.
-func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
+func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	c := l.conn
 	if call.layout == layout || call.geoIndex != nil { // geo tables have no layout
 		return true
 	}
 	// It was ordered among the earlier calls by other hash keys, so it waits for them. A lookup
 	// must not wait for the script that is suspended until its result.
-	oldest := l.list[l.next]
-	awaited := oldest.deferred && call.then != nil
+	oldest := l.active[l.head]
+	awaited := oldest.isSuspended && call.onResult != nil
 	if layout.Spread && call != oldest && !awaited && !plantedbug.Is(SpreadAllAtOnce) {
-		l.wait(call)
+		l.addWaiting(call)
 		return false
 	}
-	first := l.find(call.place - int32(call.piece))
-	if layout.Single && first != nil && first.sent && first.answer == call.answer && first.layout != layout {
-		l.wait(call) // the first part of its command may yet rejoin the parts
+	first := l.find(call.firstSeq - int32(call.replyPart))
+	if layout.Single && first != nil && first.inFlight && first.replyNumber == call.replyNumber && first.layout != layout {
+		l.addWaiting(call) // the first part of its command may yet rejoin the parts
 		return false
 	}
-	if !l.startOver(call) || (layout.Spread || layout.Single) && !l.rejoin(call) {
+	if !l.resetWriteID(call) || (layout.Spread || layout.Single) && !l.rejoinParts(call) {
 		return false
 	}
-	l.relaid, call.layout = true, layout
+	l.hasRebuiltCall, call.layout = true, layout
 	if call.Code == proto.CodeGet {
 		_, name := redis.StringArg(call.Args)
 		call.Args = redis.AppendStringArg(nil, layout.HashKey(name), name)
@@ -89,10 +89,10 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	case c.replies.size() > 1 || (len(cmd.words)-1)%cmd.Keys.Step != 0:
 		l.finish(call, []byte(tableReplacedReply)) // its parts could overtake other commands
 	default:
-		in, number := call.scope, call.answer
-		cmd.words, cmd.isWrite, call.handedOver = cloneWords(cmd.words), cmd.Write, true
+		in, number := call.scope, call.replyNumber
+		cmd.words, cmd.isWrite, call.isSuperseded = cloneWords(cmd.words), cmd.Write, true
 		if plantedbug.Is(SkipEndOfSplitCall) {
-			call.turn = nil
+			call.convertReply = nil
 		}
 		l.finish(call, []byte(tableReplacedReply))
 		startParts(c, in, &cmd, number)
@@ -100,36 +100,36 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	return false
 }
 
-// rejoin makes the first part of a split command carry the whole command, which the new layout
+// rejoinParts makes the first part of a split command carry the whole command, which the new layout
 // executes atomically, unless a part has had an outcome. It returns false if the call has to wait
 // for the other parts to start.
-func (l *calls) rejoin(first *Call) bool {
+func (l *callList) rejoinParts(first *Call) bool {
 	c := l.conn
-	if first.then != nil || first.piece > 0 {
+	if first.onResult != nil || first.replyPart > 0 {
 		return true
 	}
-	a := c.replies.at(first.answer)
+	a := c.replies.at(first.replyNumber)
 	started := len(a.parts)
 	if started < 2 || a.missingParts < started || redis.Find(first.words()[0]).Split == redis.Whole { // WATCH
 		return true
 	}
-	wide := c.wide != nil && c.wide.number == first.answer
+	wide := c.wide != nil && c.wide.number == first.replyNumber
 	if wide {
 		started = c.wide.window
 	}
-	others := l.list[l.indexOf(first.place)+1:]
+	others := l.active[l.indexOf(first.firstSeq)+1:]
 	if len(others) < started-1 {
-		l.wait(first)
+		l.addWaiting(first)
 		c.host.Soon()
 		return false
 	}
 	others = slices.Clone(others[:started-1])
-	if slices.ContainsFunc(others, func(part *Call) bool { return part.sent || part.passed || part.attempts.InDoubt() }) {
+	if slices.ContainsFunc(others, func(part *Call) bool { return part.inFlight || part.isOvertaken || part.retry.InDoubt() }) {
 		return true
 	}
-	words, write := first.words(), first.write
+	words, write := first.words(), first.isWrite
 	for _, part := range others {
-		words, write, part.handedOver = append(words, part.words()[1:]...), write || part.write, true
+		words, write, part.isSuperseded = append(words, part.words()[1:]...), write || part.isWrite, true
 	}
 	if wide {
 		words, c.wide = c.wide.words, nil
@@ -139,13 +139,13 @@ func (l *calls) rejoin(first *Call) bool {
 	for _, part := range others {
 		l.finish(part, []byte(tableReplacedReply))
 	}
-	*l.busyWith(first)--
-	first.Code, first.write, first.turn = proto.CodeRedisRead, write, nil
-	*l.busyWith(first)++
+	*l.activeCounter(first)--
+	first.Code, first.isWrite, first.convertReply = proto.CodeRedisRead, write, nil
+	*l.activeCounter(first)++
 	if write {
 		first.Code, req.Connection = proto.CodeRedisWrite, c.id
 	}
-	first.Args = c.encode(&first.scope, nil, nil, &req)
+	first.Args = c.encodeRequest(&first.scope, nil, nil, &req)
 	*a = pendingReply{missingParts: 1, isWrite: a.isWrite, isMuted: a.isMuted}
 	return true
 }
@@ -162,7 +162,7 @@ func (c *Call) words() [][]byte {
 	return cmd.words
 }
 
-// followLayout adapts the queued commands to the layout of their table. The transaction aborts if
+// adaptToLayout adapts the queued commands to the layout of their table. The transaction aborts if
 // their keys can no longer be used together.
 func (t *transaction) followLayout(layout keystore.Layout) {
 	if t.layout == layout {
@@ -179,7 +179,7 @@ func (t *transaction) followLayout(layout keystore.Layout) {
 	}
 }
 
-// followLayout adapts the keys of a blocked command to the layout of their table.
+// adaptToLayout adapts the keys of a blocked command to the layout of their table.
 func (b *blocked) followLayout(layout keystore.Layout) {
 	b.layout = layout
 	for i := range b.waits {

@@ -11,52 +11,52 @@ import (
 // A primary that is paused or cut off neither answers nor refuses. So the routes of unanswered
 // writes are watched, and a write with an ID is repeated as soon as they show another primary.
 
-// watchInterval is the time between two looks at the routes.
-const watchInterval = 100 * time.Millisecond
+// routeCheckInterval is the time between two looks at the routes.
+const routeCheckInterval = 100 * time.Millisecond
 
-// routeWatch lists the connections of a loop that have sent writes with an ID. They share a timer.
-type routeWatch struct {
-	conns []*Conn
-	timed bool
+// routeChecker lists the connections of a loop that have sent writes with an ID. They share a timer.
+type routeChecker struct {
+	conns    []*Conn
+	timerSet bool
 }
 
 // add watches a connection until it has no such write in flight.
-func (w *routeWatch) add(c *Conn) {
-	c.calls.watched = true
+func (w *routeChecker) add(c *Conn) {
+	c.calls.inRouteChecker = true
 	w.conns = append(w.conns, c)
 	w.schedule()
 }
 
-func (w *routeWatch) schedule() {
-	if !w.timed && len(w.conns) > 0 {
-		w.timed = true
-		w.conns[0].host.After(watchInterval, w.look)
+func (w *routeChecker) schedule() {
+	if !w.timerSet && len(w.conns) > 0 {
+		w.timerSet = true
+		w.conns[0].host.After(routeCheckInterval, w.checkAll)
 	}
 }
 
-func (w *routeWatch) look() {
+func (w *routeChecker) checkAll() {
 	for _, c := range w.conns { // a connection that is added meanwhile stays listed
-		c.calls.watched = c.calls.checkRoutes() || c.blocked.checkRoute()
+		c.calls.inRouteChecker = c.calls.checkRoutes() || c.blocked.checkRoute()
 	}
-	w.conns = slices.DeleteFunc(w.conns, func(c *Conn) bool { return !c.calls.watched })
-	w.timed = false
+	w.conns = slices.DeleteFunc(w.conns, func(c *Conn) bool { return !c.calls.inRouteChecker })
+	w.timerSet = false
 	w.schedule()
 }
 
-// watch is called for an attempt with an ID.
-func (l *calls) watch() {
-	if l.watched {
+// enableRouteChecks is called for an attempt with an ID.
+func (l *callList) enableRouteChecks() {
+	if l.inRouteChecker {
 		return
 	}
 	if ids := l.conn.host.WriteIDs(); ids != nil {
-		ids.watch.add(l.conn)
+		ids.routeChecker.add(l.conn)
 	}
 }
 
-// replaced reports whether a partition has another primary than in the map by which a request was
+// primaryWasReplaced reports whether a partition has another primary than in the map by which a request was
 // sent. It has the route refreshed if the request is unanswered for long.
-func (p partitionOf) replaced(seen *route.Map, age time.Duration) bool {
-	if age < watchInterval {
+func (p tablePartition) primaryWasReplaced(seen *route.Map, age time.Duration) bool {
+	if age < routeCheckInterval {
 		return false
 	}
 	m := p.table.View().Map
@@ -73,21 +73,21 @@ func (p partitionOf) replaced(seen *route.Map, age time.Duration) bool {
 }
 
 // checkRoutes repeats the writes whose primary was replaced. It reports whether calls remain.
-func (l *calls) checkRoutes() bool {
+func (l *callList) checkRoutes() bool {
 	now := l.conn.host.Now()
 	var lost []*Call
-	for _, call := range l.list[l.next:] {
-		if call != nil && call.sent && call.attempts.Identified() &&
-			call.partition().replaced(call.seen, time.Duration(now-call.flight.sentAt)) {
+	for _, call := range l.active[l.head:] {
+		if call != nil && call.inFlight && call.retry.Identified() &&
+			call.partition().primaryWasReplaced(call.routeMap, time.Duration(now-call.windowEntry.sentAt)) {
 			lost = append(lost, call)
 		}
 	}
 	for _, call := range lost {
-		l.returned(call)
+		l.markReturned(call)
 		l.renumber(call)
 		l.retryOrFail(call, route.Lost, proto.ErrOK)
 	}
-	return l.next < len(l.list)
+	return l.head < len(l.active)
 }
 
 // checkRoute repeats an attempt whose primary was replaced. It reports whether an attempt with an
@@ -97,7 +97,7 @@ func (b *blocked) checkRoute() bool {
 		return false
 	}
 	c, r := b.conn, &b.trying
-	if r.sent && (partitionOf{c.db.table, r.part}).replaced(r.seen, time.Duration(c.host.Now()-r.at)+c.server.Limits.Reply) {
+	if r.sent && (tablePartition{c.db.table, r.part}).primaryWasReplaced(r.seen, time.Duration(c.host.Now()-r.at)+c.server.Limits.Reply) {
 		b.attemptFailed(route.Lost, proto.ErrOK)
 		c.host.Soon()
 	}

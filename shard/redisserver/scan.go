@@ -36,8 +36,8 @@ func scanKey(c *Conn, cmd *command) verdict {
 	if words[2] = c.server.elementCursors.Get(id); words[2] == nil {
 		words[2] = strconv.AppendUint(nil, id, 10)
 	}
-	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, false, cmd.placement.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
-	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, false, cmd.placement.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
 		next, rest, _, ok := cutPage(text)
 		if !ok || len(next) == 0 || next[0] != keystore.CursorMark {
 			return text, true
@@ -88,9 +88,9 @@ func scan(c *Conn, cmd *command) verdict {
 		return invalidCursor
 	}
 	step := &scanStep{conn: c, cursor: cursor, args: cloneWords([][]byte{strconv.AppendInt(nil, count, 10), pattern, kind})}
-	step.call = c.partition(c.replies.reserve(), 0, false)
-	step.call.aim, step.call.turn = step.aim, step.turn
-	c.calls.startAlone(step.call)
+	step.call = c.preparePartitionCall(c.replies.reserve(), 0, false)
+	step.call.beforeAttempt, step.call.convertReply = step.aim, step.turn
+	c.calls.startExclusive(step.call)
 	return proceed
 }
 
@@ -143,7 +143,7 @@ func (s *scanStep) aim(m *route.Map) (reply []byte) {
 	if s.unfinished() {
 		args = slices.Concat([][]byte{[]byte("1")}, args[1:])
 	}
-	c.direct(s.call, m, m.Share(s.part), append([][]byte{[]byte(name), from}, args...)...)
+	c.routeToShare(s.call, m, m.Share(s.part), append([][]byte{[]byte(name), from}, args...)...)
 	return nil
 }
 
@@ -152,7 +152,7 @@ func (s *scanStep) aim(m *route.Map) (reply []byte) {
 func (s *scanStep) unfinished() bool { return s.routes.Entries[s.part].Ballot < 0 }
 
 // nextListed returns the first partition from an index on whose keys this server lists.
-func (s *scanStep) nextListed(from int32) (part int32, none bool) {
+func (s *scanStep) nextListed(from int32) (partition int32, none bool) {
 	for m := s.routes; int(from) < len(m.Entries); from++ {
 		if s.conn.server.coversPartition(s.call.table, m, m.Partition(uint64(from))) {
 			return from, false
@@ -173,12 +173,12 @@ func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
 	if s.unfinished() {
 		next, rest, n = nil, nil, 0
 	}
-	part, none, cursor := s.part, false, uint64(0)
+	partition, none, cursor := s.part, false, uint64(0)
 	if len(next) == 0 {
-		part, none = s.nextListed(part + 1)
+		partition, none = s.nextListed(partition + 1)
 	}
 	if !none {
-		cursor = uint64(part)<<keystore.CursorBits | s.conn.server.keyCursors.Put(next) ^ s.mask
+		cursor = uint64(partition)<<keystore.CursorBits | s.conn.server.keyCursors.Put(next) ^ s.mask
 	}
 	w := resp.Writer{}
 	w.Array(2)
@@ -196,7 +196,7 @@ func keys(c *Conn, cmd *command) verdict {
 	var found resp.Writer
 	var total int
 	count, pattern := strconv.AppendInt(nil, maxScan, 10), bytes.Clone(redis.ScanPattern(cmd.words[1]))
-	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
+	c.calls.startExclusive(c.prepareWalk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
 			found, total = c.newReply(nil), 0
 			return c.db.coveredPartitions(m)
@@ -229,14 +229,14 @@ func keys(c *Conn, cmd *command) verdict {
 // randomkey answers with a key of the first partition that has any, in a random order.
 func randomkey(c *Conn, _ *command) verdict {
 	count := strconv.AppendInt(nil, 100, 10)
-	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
+	c.calls.startExclusive(c.prepareWalk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
-			parts := m.Serving()
-			for i := range parts {
+			partitions := m.Serving()
+			for i := range partitions {
 				j := c.calls.rand.Below(i + 1)
-				parts[i], parts[j] = parts[j], parts[i]
+				partitions[i], partitions[j] = partitions[j], partitions[i]
 			}
-			return parts
+			return partitions
 		},
 		request: func(from []byte) [][]byte {
 			if from == nil { // a primary of an earlier release replies with its first keys

@@ -274,7 +274,7 @@ func TestRefusalsWaitOnlyOnceForAbsentMetaServers(t *testing.T) {
 func TestCommandThatWasSplitForAFormerLayoutIsAtomic(t *testing.T) {
 	t.Parallel()
 	for _, layout := range []string{proto.LayoutSingle, proto.LayoutSpread} {
-		for _, keys := range []int{2, 2 * firstWindow, splitWindow + 1} {
+		for _, keys := range []int{2, 2 * initialWindow, splitWindow + 1} {
 			for _, pipeline := range []string{
 				withKeys("mset", keys, " v"), withKeys("del", keys, ""), withKeys("mget", keys, ""),
 				"set mine1 new;" + withKeys("mget", keys, ""),

@@ -42,14 +42,14 @@ func (u scriptUse) start(c *Conn, call *Call, alone bool) {
 		}
 	}
 	if u.runs || u.changes {
-		d := &dialogue{conn: c, call: call, place: call.place, changes: u.changes, next: call.turn}
-		call.turn = d.turn
+		d := &dialogue{conn: c, call: call, place: call.firstSeq, changes: u.changes, next: call.convertReply}
+		call.convertReply = d.turn
 		if len(u.answers) > 0 {
 			d.setAnswers(u.answers)
 		}
 	}
 	if alone || u.asks || u.changes {
-		c.calls.startAlone(call)
+		c.calls.startExclusive(call)
 	} else {
 		c.calls.start(call)
 	}
@@ -60,7 +60,7 @@ type dialogue struct {
 	conn      *Conn
 	call      *Call
 	place     int32
-	next      func(*Call, []byte) ([]byte, bool) // see Call.turn
+	next      func(*Call, []byte) ([]byte, bool) // see Call.convertReply
 	answers   []byte
 	questions int
 	changes   bool
@@ -71,7 +71,7 @@ func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
 	switch q, asked := redis.QuestionIn(reply); {
 	case asked && d.questions == maxQuestions:
 		reply = []byte(tooManyQuestionsReply)
-	case asked && !call.alone && !c.endsWith(call):
+	case asked && !call.isExclusive && !c.endsWith(call):
 		reply = []byte(questionTooLateReply)
 	case asked:
 		if _, answered := q.AnswerIn(d.answers); !answered { // otherwise the script has imitated it
@@ -95,22 +95,22 @@ func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
 // endsWith reports whether a call's command can still be made to run alone. A SELECT whose reply is
 // muted leaves no trace in the reply queue.
 func (c *Conn) endsWith(call *Call) bool {
-	return call.answer == c.replies.headNumber+uint64(c.replies.size())-1 && call.table == c.db.table
+	return call.replyNumber == c.replies.headNumber+uint64(c.replies.size())-1 && call.table == c.db.table
 }
 
 // suspend keeps the call from being sent or timing out until resume.
 func (d *dialogue) suspend() {
-	if !d.call.alone {
-		d.call.alone = true
+	if !d.call.isExclusive {
+		d.call.isExclusive = true
 		d.conn.exclusiveCommands++
 	}
-	d.call.deferred, d.call.attempted = true, false
+	d.call.isSuspended, d.call.wasAttempted = true, false
 }
 
 // resume continues unless the call has ended with its connection.
 func (d *dialogue) resume(then func()) {
 	if d.conn.calls.find(d.place) == d.call {
-		d.call.deferred = false
+		d.call.isSuspended = false
 		then()
 	}
 }

@@ -20,7 +20,7 @@ func (c *Conn) waitsToRunScript(cmd *command) bool {
 
 // startScript sends EVAL or FCALL.
 func (c *Conn) startScript(cmd *command, use scriptUse) {
-	call, unrouted := c.callFor(cmd), c.unroutedScript(cmd)
+	call, unrouted := c.prepareCommandCall(cmd), c.unroutedScript(cmd)
 	followScript(c, call, unrouted)
 	use.start(c, call, unrouted)
 }
@@ -31,7 +31,7 @@ func (c *Conn) startScript(cmd *command, use scriptUse) {
 func followScript(c *Conn, call *Call, unrouted bool) {
 	var denial []byte
 	layout := c.db.layout
-	call.turn = func(call *Call, reply []byte) ([]byte, bool) {
+	call.convertReply = func(call *Call, reply []byte) ([]byte, bool) {
 		var req proto.RedisRequest
 		if reply[0] != '-' || req.DecodeArgs(call.Args) != nil {
 			return reply, true
@@ -40,11 +40,11 @@ func followScript(c *Conn, call *Call, unrouted bool) {
 		case ok && (unrouted || call.layout != layout):
 			unrouted, layout, req.HashKey = false, call.layout, call.layout.HashKey(key)
 			c.calls.rehash(call, proto.KeyHash(req.HashKey))
-		case call.write && bytes.Equal(reply, errorText(proto.ErrACLDeny)):
+		case call.isWrite && bytes.Equal(reply, errorText(proto.ErrACLDeny)):
 			denial, req.Commands = bytes.Clone(reply), asReadOnly(req.Commands)
-			*c.calls.busyWith(call)--
-			call.Code, call.write = proto.CodeRedisRead, false
-			*c.calls.busyWith(call)++
+			*c.calls.activeCounter(call)--
+			call.Code, call.isWrite = proto.CodeRedisRead, false
+			*c.calls.activeCounter(call)++
 		case denial != nil && redis.ScriptNeedsWrite(reply):
 			return denial, true
 		default:

@@ -73,11 +73,11 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 	words := storeCommand(operation, args)
 	hash, req := s.in.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
 	call := c.calls.new(s.in)
-	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encode(s.in, call.Args, hash, &req)
+	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encodeRequest(s.in, call.Args, hash, &req)
 	if redis.Find(words[0]).Writes(words) {
-		call.Code, call.write = proto.CodeRedisWrite, true
+		call.Code, call.isWrite = proto.CodeRedisWrite, true
 	}
-	call.then = func(result, failure []byte) {
+	call.onResult = func(result, failure []byte) {
 		var m proto.ReadResponse
 		if failure == nil && (m.DecodeResult(result) != nil || m.Error != proto.StorageOK || len(m.Value) == 0) {
 			failure = []byte("-ERR the stored scripts cannot be read\r\n")
@@ -92,10 +92,10 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 			}
 		})
 	}
-	place := call.place
+	firstSeq := call.firstSeq
 	if timeout < c.server.Limits.Reply {
 		c.host.After(timeout, func() {
-			if !c.closed && c.calls.find(place) == call {
+			if !c.closed && c.calls.find(firstSeq) == call {
 				c.calls.abandon(call)
 			}
 		})

@@ -123,8 +123,8 @@ func TestInfoAnswersWithoutAPrimary(t *testing.T) {
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
 	h.expect([][2]string{{"info", "redis_version.*# Keyspace$"}})
-	if h.now >= int64(RequestTimeout) || h.conn.calls.window.requests != 0 {
-		t.Errorf("answered at %d ns of the fake clock, with %d calls in flight", h.now, h.conn.calls.window.requests)
+	if h.now >= int64(RequestTimeout) || h.conn.calls.window.inFlight != 0 {
+		t.Errorf("answered at %d ns of the fake clock, with %d calls in flight", h.now, h.conn.calls.window.inFlight)
 	}
 }
 

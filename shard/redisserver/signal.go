@@ -13,15 +13,15 @@ const (
 	// timedOutReply is errorText(proto.ErrTimeout): the last request of a command has had no effect.
 	timedOutReply = "-ERR ERR_TIMEOUT\r\n"
 
-	// unavailableReply replaces timedOutReply. LOADING is the only code that redis-py takes for a connection
+	// unavailableReply replaces timedOut. LOADING is the only code that redis-py takes for a connection
 	// error and that says nothing about passwords; go-redis repeats the command too. Both replies
-	// contain timedOutReply's text for the programs that look for it.
+	// contain timedOut's text for the programs that look for it.
 	unavailableReply = "-LOADING" + notExecutedSuffix
 	// clusterDownReply is unavailable for cluster clients, of which ioredis knows only this code.
 	clusterDownReply  = "-CLUSTERDOWN" + notExecutedSuffix
 	notExecutedSuffix = " ERR ERR_TIMEOUT the server of the key is unavailable: the command was not executed\r\n"
 
-	// maxPipelineWait is how long timedOutReply waits for the rest of its pipeline, whose commands
+	// maxPipelineWait is how long timedOut waits for the rest of its pipeline, whose commands
 	// time out at nearly the same moment.
 	maxPipelineWait = 500 * time.Millisecond
 )
@@ -89,7 +89,7 @@ func (p *pipeline) recordWriteReply(reply []byte) {
 	}
 }
 
-// replyForTimeout returns the reply that the client gets for timedOutReply, or "" if that depends on
+// replyForTimeout returns the reply that the client gets for timedOut, or "" if that depends on
 // commands that have yet to end. It invites the client to resend only if that repeats no write.
 func (p pipeline) replyForTimeout() string {
 	switch open := p.pendingWrites > 0 || p.hasMoreInput; {

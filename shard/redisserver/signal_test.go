@@ -161,7 +161,7 @@ func TestNoCommandStartsAfterAnUnknownOutcome(t *testing.T) {
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
 	var input []byte
-	for i := range 2 * firstWindow {
+	for i := range 2 * initialWindow {
 		input = append(input, encode("incr "+strings.Repeat("k", i+1))...)
 	}
 	n, _, _ := h.conn.Data(input)

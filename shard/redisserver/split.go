@@ -67,11 +67,11 @@ func (s *splitCommand) startPart(i int) {
 	part := s.words[1+i*step : 1+(i+1)*step]
 	hash := s.layout.HashKey(part[0])
 	if s.cmd.Split == redis.List {
-		c.get(&s.scope, s.number, i, hash, part[0])
+		c.startGet(&s.scope, s.number, i, hash, part[0])
 		return
 	}
 	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
-	c.calls.start(c.prepare(&s.scope, s.number, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
+	c.calls.start(c.prepareCall(&s.scope, s.number, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
 }
 
 func (s *splitCommand) fillWindow() {

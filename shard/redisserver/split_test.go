@@ -33,8 +33,8 @@ func TestWideCommandStopsAtAFailure(t *testing.T) {
 	t.Parallel()
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
-	if _, _, err := h.conn.Data(encode(wide("del", "k%d"))); err != nil || len(h.sent) != firstWindow {
-		t.Fatalf("%d requests before any reply, want %d (%v)", len(h.sent), firstWindow, err)
+	if _, _, err := h.conn.Data(encode(wide("del", "k%d"))); err != nil || len(h.sent) != initialWindow {
+		t.Fatalf("%d requests before any reply, want %d (%v)", len(h.sent), initialWindow, err)
 	}
 	h.answer(h.sent[0], proto.ErrDiskInsufficient, nil)
 	for i := 1; i < len(h.sent); i++ {
@@ -70,14 +70,14 @@ func TestLargePartsOfACommandStartFewAtATime(t *testing.T) {
 
 func TestLargeRepliesNarrowTheWindow(t *testing.T) {
 	w := window{limit: maxWindow}
-	for size, want := range map[int]int{100: maxWindow, 64 << 10: replyBytes/(64<<10) + 1, 48 << 20: minWindow} {
+	for size, want := range map[int]int{100: maxWindow, 64 << 10: maxExpectedReplyBytes/(64<<10) + 1, 48 << 20: minWindow} {
 		for range 100 {
-			w.replied(size)
+			w.recordReplySize(size)
 		}
-		for w.requests = 0; w.admits(&flight{}, 0, 0); w.requests++ {
+		for w.inFlight = 0; w.hasCapacity(&windowEntry{}, 0, 0); w.inFlight++ {
 		}
-		if w.requests < want-1 || w.requests > want {
-			t.Errorf("replies of %d bytes: %d requests in flight, want %d", size, w.requests, want)
+		if w.inFlight < want-1 || w.inFlight > want {
+			t.Errorf("replies of %d bytes: %d requests in flight, want %d", size, w.inFlight, want)
 		}
 	}
 }

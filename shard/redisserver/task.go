@@ -84,11 +84,11 @@ func (p *points) stop() {
 func (t *task) send(r *geoindex.Request) {
 	c := t.conn
 	call := c.calls.new(&c.db.scope)
-	call.Code, call.Hash, call.Args, call.write = r.Code, r.Hash, r.Args, r.Code.IsWrite()
+	call.Code, call.Hash, call.Args, call.isWrite = r.Code, r.Hash, r.Args, r.Code.IsWrite()
 	if r.Index {
 		call.table = c.db.geoIndex
 	}
-	call.then = func(result, failure []byte) {
+	call.onResult = func(result, failure []byte) {
 		r.Result = bytes.Clone(result)
 		if failure != nil {
 			r.Err = replyError(failure)

@@ -56,11 +56,11 @@ func (c *Conn) hasTooLargeValue(cmd *command) bool {
 	return false
 }
 
-// slowestTransfer is the rate, in bytes per second, at which a large request still has the time to
+// minTransferRate is the rate, in bytes per second, at which a large request still has the time to
 // reach its primary and the secondaries.
-const slowestTransfer = 1 << 20
+const minTransferRate = 1 << 20
 
 // transferTime is added to the time limits of a call. It is 0 below 1 MiB.
 func (c *Call) transferTime() time.Duration {
-	return time.Duration(len(c.Args)/slowestTransfer) * time.Second
+	return time.Duration(len(c.Args)/minTransferRate) * time.Second
 }

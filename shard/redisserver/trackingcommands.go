@@ -48,7 +48,7 @@ func runTracking(c *Conn, cmd *command) verdict {
 		switch {
 		case c.closed:
 		case client.Waits(table):
-			c.host.After(againPause, confirm)
+			c.host.After(recheckInterval, confirm)
 		default:
 			client.Rely(table)
 			reply(w.B)

@@ -191,7 +191,7 @@ func exec(c *Conn, _ *command) verdict {
 		t.hash = c.db.layout.HashKey(nil)
 	}
 	h := proto.KeyHash(t.hash)
-	if c.watching > 0 || c.calls.reading(h) || !t.write && c.calls.readWaits(h) ||
+	if c.watching > 0 || c.calls.hasActiveRead(h) || !t.write && c.calls.readMustWait(h) ||
 		t.pushes && c.stores.unanswered(h, &c.replies) {
 		return postpone
 	}
@@ -223,11 +223,11 @@ func exec(c *Conn, _ *command) verdict {
 	case commands.bytes > t.most:
 		return transactionTooLong
 	}
-	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, t.write, t.hash, &req)
+	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, t.write, t.hash, &req)
 	if req.CrossTag {
 		c.calls.cross(call, tags)
 	} else if t.write {
-		c.stores.add(call.Hash, call.answer)
+		c.stores.add(call.Hash, call.replyNumber)
 	}
 	if len(t.local) == 0 && !t.flushes {
 		t.scripts.start(c, call, false)
@@ -237,7 +237,7 @@ func exec(c *Conn, _ *command) verdict {
 		auditFlush(c, c.db.table, "started")
 	}
 	// Local commands may read or change the connection's state, so no later command may have begun.
-	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+	call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
 		head, replies, _ := resp.Cut(text)
 		outcome := cmp.Or(string(head.Text), "aborted")
 		if head.Kind == '*' && head.Len == t.count {
@@ -317,8 +317,8 @@ func watchKeys(c *Conn, cmd *command) verdict {
 		c.watched = append(c.watched, w)
 		c.watching++
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.Watched), name)}
-		call := c.prepare(&c.db.scope, number, i, false, c.db.layout.HashKey(name), &req)
-		call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+		call := c.prepareCall(&c.db.scope, number, i, false, c.db.layout.HashKey(name), &req)
+		call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
 			c.watching--
 			if text[0] != '$' {
 				return text, true // and EXEC will find that the key has changed

@@ -14,23 +14,23 @@ import (
 // request names the share of the keys that it must cover (route.Share), and a primary that has less
 // refuses it. The next attempt then follows newer routes.
 
-// partition prepares a call to a partition of the table.
-func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte) *Call {
-	call := c.prepare(&c.db.scope, number, 0, write, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
-	call.part = part
+// preparePartitionCall prepares a call to a partition of the table.
+func (c *Conn) preparePartitionCall(number uint64, partition int32, write bool, words ...[]byte) *Call {
+	call := c.prepareCall(&c.db.scope, number, 0, write, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	call.fixedPartition = partition
 	return call
 }
 
-// direct makes the next attempt of a call cover a share. Without words the command stays the same.
-func (c *Conn) direct(call *Call, m *route.Map, share route.Share, words ...[]byte) {
+// routeToShare makes the next attempt of a call cover a share. Without words the command stays the same.
+func (c *Conn) routeToShare(call *Call, m *route.Map, share route.Share, words ...[]byte) {
 	hash := share.Hash()
-	call.part = m.Partition(hash)
+	call.fixedPartition = m.Partition(hash)
 	if plantedbug.Is(TrustRoutes) {
-		hash = uint64(call.part)
+		hash = uint64(call.fixedPartition)
 	}
 	c.calls.rehash(call, hash)
 	if words != nil {
-		call.Args = c.encode(&call.scope, nil, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+		call.Args = c.encodeRequest(&call.scope, nil, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	}
 }
 
@@ -47,11 +47,11 @@ type walker struct {
 	end func() []byte
 }
 
-// walk prepares the call of a walker.
-func (c *Conn) walk(number uint64, write bool, w walker) *Call {
+// prepareWalk prepares the call of a walker.
+func (c *Conn) prepareWalk(number uint64, write bool, w walker) *Call {
 	var walk route.Walk
-	call := c.partition(number, 0, write)
-	call.aim = func(m *route.Map) (reply []byte) {
+	call := c.preparePartitionCall(number, 0, write)
+	call.beforeAttempt = func(m *route.Map) (reply []byte) {
 		if !walk.Covers(m) {
 			walk.Begin(m, w.begin(m))
 		}
@@ -59,10 +59,10 @@ func (c *Conn) walk(number uint64, write bool, w walker) *Call {
 			return w.end()
 		}
 		v := walk.Next(m)
-		c.direct(call, m, v.Share, w.request(v.Position)...)
+		c.routeToShare(call, m, v.Share, w.request(v.Position)...)
 		return nil
 	}
-	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+	call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
 		if walk.Done() { // no request was sent
 			return text, true
 		}
@@ -81,5 +81,5 @@ func (c *Conn) walk(number uint64, write bool, w walker) *Call {
 
 // coveredPartitions returns the partitions whose keys a connection lists.
 func (d *database) coveredPartitions(m *route.Map) []int32 {
-	return slices.DeleteFunc(m.Serving(), func(part int32) bool { return !d.server.coversPartition(d.table, m, part) })
+	return slices.DeleteFunc(m.Serving(), func(partition int32) bool { return !d.server.coversPartition(d.table, m, partition) })
 }

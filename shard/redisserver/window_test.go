@@ -311,7 +311,7 @@ func TestRecoveredPartitionIsTriedWhileAnotherIsDown(t *testing.T) {
 	down, recovered := "incr "+keyIn(0), "incr "+keyIn(1)
 	for name, recovery := range map[string]func(*queueHost){
 		"success": func(h *queueHost) { h.expect([][2]string{{recovered, "^:"}}) },
-		"time":    func(h *queueHost) { h.pass(2 * outageMemory) },
+		"time":    func(h *queueHost) { h.pass(2 * maxOverduePeriod) },
 	} {
 		h := newQueueHost(t, 0)
 		h.refuse(proto.ErrInvalidState, 0, 1)

@@ -263,7 +263,7 @@ func (h *failoverHost) runWithFaults(input []byte) {
 			h.failOver()
 			h.execute(len(h.arrived))
 			for _, a := range take(&h.executed, len(h.executed)) {
-				if a.call.write {
+				if a.call.isWrite {
 					late = append(late, a)
 				} else {
 					h.answer(&a.event, proto.ErrInvalidState, nil)
@@ -298,8 +298,8 @@ func TestEarlyReplyCountsOnlyIfItsPredecessorIsNotRepeated(t *testing.T) {
 		}
 		h.answer(&first.event, first.code, first.reply)
 		h.expectReplies(want)
-		if len(h.sent) != requests || h.conn.calls.earlyBytes != 0 {
-			t.Errorf("lost: %v; %d requests, %d bytes are kept", lost, len(h.sent), h.conn.calls.earlyBytes)
+		if len(h.sent) != requests || h.conn.calls.earlyResultBytes != 0 {
+			t.Errorf("lost: %v; %d requests, %d bytes are kept", lost, len(h.sent), h.conn.calls.earlyResultBytes)
 		}
 		h.expectReleased()
 	}
@@ -326,7 +326,7 @@ func TestReplyToAnEarlierAttemptIsIgnored(t *testing.T) {
 	h.submit("incr k")
 	first := take(&h.arrived, 1)[0]
 	h.failOver()
-	h.pass(3 * watchInterval)
+	h.pass(3 * routeCheckInterval)
 	h.answer(&first.event, proto.ErrACLDeny, nil)
 	h.expectReplies(":1")
 	if len(h.sent) != 2 {
@@ -443,7 +443,7 @@ func TestFewReadsFollowAWriteThroughTheWritePath(t *testing.T) {
 			h.execute(min(len(h.arrived), 1))
 			h.reply(len(h.executed))
 		}
-		writes := slices.DeleteFunc(h.sent, func(a attempt) bool { return !a.call.write })
+		writes := slices.DeleteFunc(h.sent, func(a attempt) bool { return !a.call.isWrite })
 		if len(input) > 0 || len(writes) != 1+readsPerWrite {
 			t.Errorf("%s: %d requests in the write path, %d bytes are left", read, len(writes), len(input))
 		}

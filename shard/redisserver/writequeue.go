@@ -34,7 +34,7 @@ type queuedWrite struct {
 	answer uint64
 	text   []byte
 	first  []byte   // see tagSet
-	hashes []uint64 // counted in calls.crossings
+	hashes []uint64 // counted in callList.crossTagUses
 	// several says that it has several hash keys by itself.
 	several bool
 }
@@ -56,7 +56,7 @@ func (c *Conn) enqueue(cmd *command) {
 		first: bytes.Clone(c.tags.first), hashes: slices.Clone(c.tags.hashes), several: c.tags.several,
 	}
 	c.stores.addSpread(w.answer)
-	c.calls.crossings.count(w.hashes, true, 1)
+	c.calls.crossTagUses.count(w.hashes, true, 1)
 	c.countQueued(len(w.text))
 	q.list = append(q.list, w)
 }
@@ -94,12 +94,12 @@ func (c *Conn) sendQueue() {
 		req.CrossTag = req.CrossTag || w.several || !bytes.Equal(w.first, home)
 	}
 	c.countQueued(-len(req.Commands))
-	call := c.prepare(&batch[0].scope, batch[0].answer, 0, true, home, &req)
+	call := c.prepareCall(&batch[0].scope, batch[0].answer, 0, true, home, &req)
 	if req.CrossTag {
-		call.crossing = &crossing{write: true}
-		c.replies.at(call.answer).markCrossTagWrite()
+		call.crossTag = &crossing{write: true}
+		c.replies.at(call.replyNumber).markCrossTagWrite()
 	}
-	call.turn = func(call *Call, text []byte) ([]byte, bool) {
+	call.convertReply = func(call *Call, text []byte) ([]byte, bool) {
 		q.sent = false
 		if n == 1 || failsEveryWrite(text) || text[0] != '-' {
 			return c.answerBatch(batch, text), true
@@ -108,7 +108,7 @@ func (c *Conn) sendQueue() {
 			batch[i].scope = c.db.scope
 		}
 		c.countQueued(len(req.Commands))
-		q.list, q.singly, call.handedOver = append(batch, q.list...), n, true
+		q.list, q.singly, call.isSuperseded = append(batch, q.list...), n, true
 		c.host.Soon()
 		return nil, true
 	}
@@ -125,7 +125,7 @@ func (c *Conn) answerBatch(batch []queuedWrite, text []byte) (first []byte) {
 			n := resp.Size(replies)
 			reply, replies = replies[:n], replies[n:]
 		}
-		c.calls.crossings.count(w.hashes, true, -1)
+		c.calls.crossTagUses.count(w.hashes, true, -1)
 		if i == 0 {
 			first = reply
 		} else {
