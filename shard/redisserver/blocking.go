@@ -8,38 +8,38 @@ import (
 	"pegasus/engine/redis"
 )
 
-// blockingCommand describes a blocking command by its non-blocking counterpart, which is tried
+// blockingSpec describes a blocking command by its non-blocking counterpart, which is tried
 // whenever a key has changed. An attempt that finds nothing must write nothing.
-type blockingCommand struct {
+type blockingSpec struct {
 	timeout time.Duration // 0: none
 	keys    [][]byte
-	// queue names the commands that compete for the same elements; see blocking.Request.
-	queue string
-	// opening, unless nil, is a first attempt on all keys.
-	opening [][]byte
-	// attempt returns the command to try for a key. With joint it covers all keys.
-	attempt func(key []byte) [][]byte
-	joint   bool
-	// result converts the reply to an attempt, or returns nil if it found nothing. key is nil for
+	// queueName names the commands that compete for the same elements; see blocking.Request.
+	queueName string
+	// firstAttempt, unless nil, is a first attempt on all keys.
+	firstAttempt [][]byte
+	// attemptFor returns the command to try for a key. With joint it covers all keys.
+	attemptFor           func(key []byte) [][]byte
+	attemptCoversAllKeys bool
+	// convertResult converts the reply to an attempt, or returns nil if it found nothing. key is nil for
 	// the opening. With again, all keys are tried again at once.
-	result func(key, text []byte, waited bool) (reply []byte, again bool)
+	convertResult func(key, text []byte, waited bool) (reply []byte, again bool)
 }
 
 // The queues of blocking pops.
 const (
-	listQueue   = "list"
-	sortedQueue = "zset"
+	listQueue      = "list"
+	sortedSetQueue = "zset"
 )
 
 // blockPop blocks for an element of the first key that has one. The keys may be in any partitions.
 func blockPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
-		b, all := singleAttempt(cmd, queue)
+		b, all := newBlockingSpec(cmd, queue)
 		if b.keys = all[2:]; !cmd.placement.Spread && len(b.keys) > 1 {
-			b.opening = all
+			b.firstAttempt = all
 		}
-		b.attempt = func(key []byte) [][]byte { return [][]byte{all[1], key} }
-		b.result = func(key, text []byte, waited bool) ([]byte, bool) {
+		b.attemptFor = func(key []byte) [][]byte { return [][]byte{all[1], key} }
+		b.convertResult = func(key, text []byte, waited bool) ([]byte, bool) {
 			if foundNothing(text, waited) {
 				return nil, false
 			}
@@ -50,20 +50,20 @@ func blockPop(queue string) func(*Conn, *command) verdict {
 }
 
 func blockMove(c *Conn, cmd *command) verdict {
-	b, move := singleAttempt(cmd, listQueue)
+	b, move := newBlockingSpec(cmd, listQueue)
 	b.keys = move[1:2]
-	b.attempt = func([]byte) [][]byte { return move }
-	b.result = unlessEmpty // WRONGTYPE may concern the destination
+	b.attemptFor = func([]byte) [][]byte { return move }
+	b.convertResult = replyUnlessEmpty // WRONGTYPE may concern the destination
 	return c.block(b)
 }
 
 func blockMultiPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
-		b, all := singleAttempt(cmd, queue)
+		b, all := newBlockingSpec(cmd, queue)
 		options := all[2+cmd.placement.Keys:]
-		b.keys, b.opening = all[2:2+cmd.placement.Keys], all
-		b.attempt = func(key []byte) [][]byte { return append([][]byte{all[0], []byte("1"), key}, options...) }
-		b.result = func(_, text []byte, waited bool) ([]byte, bool) {
+		b.keys, b.firstAttempt = all[2:2+cmd.placement.Keys], all
+		b.attemptFor = func(key []byte) [][]byte { return append([][]byte{all[0], []byte("1"), key}, options...) }
+		b.convertResult = func(_, text []byte, waited bool) ([]byte, bool) {
 			if foundNothing(text, waited) {
 				return nil, false
 			}
@@ -73,12 +73,12 @@ func blockMultiPop(queue string) func(*Conn, *command) verdict {
 	}
 }
 
-// singleAttempt begins the description of a blocking pop or move. It also returns a copy of the
+// newBlockingSpec begins the description of a blocking pop or move. It also returns a copy of the
 // command that tries all keys once.
-func singleAttempt(cmd *command, queue string) (b blockingCommand, attempt [][]byte) {
+func newBlockingSpec(cmd *command, queue string) (b blockingSpec, attempt [][]byte) {
 	timeout, _ := cmd.Timeout(cmd.words) // redis.Authorize has checked it
 	_, attempt = cmd.Substitute(cloneWords(cmd.words))
-	return blockingCommand{timeout: timeout, queue: queue}, attempt
+	return blockingSpec{timeout: timeout, queueName: queue}, attempt
 }
 
 // foundNothing reports whether a pop has to go on waiting. A key that gets another type while the
@@ -87,7 +87,7 @@ func foundNothing(text []byte, waited bool) bool {
 	return redis.Empty(text) || waited && bytes.HasPrefix(text, []byte("-WRONGTYPE"))
 }
 
-func unlessEmpty(_, text []byte, _ bool) (reply []byte, again bool) {
+func replyUnlessEmpty(_, text []byte, _ bool) (reply []byte, again bool) {
 	if redis.Empty(text) {
 		return nil, false
 	}

@@ -35,9 +35,9 @@ type Call struct {
 	// isSuperseded says that other calls continue its command, so its end does not answer that.
 	isSuperseded     bool
 	retry            retryState
-	earlyResult      []byte    // a result that waits for the call's predecessors, see callList.keepEarlyResult
-	writePathCounter *uint16   // its count in callList.writePathReads, if it is a read in the write path
-	crossTag         *crossing // nil unless it has several hash keys
+	earlyResult      []byte           // a result that waits for the call's predecessors, see callList.keepEarlyResult
+	writePathCounter *uint16          // its count in callList.writePathReads, if it is a read in the write path
+	crossTag         *crossTagRequest // nil unless it has several hash keys
 
 	windowEntry      windowEntry
 	firstAttemptAt   int64         // when its current request was first attempted
@@ -95,7 +95,7 @@ type callList struct {
 
 	activeByBucket [2][hashBuckets]uint16 // reads and writes in flight, by hash key bucket
 	writePathReads [hashBuckets]uint16    // the reads among those writes; see Conn.prepareCall
-	crossTagUses   crossings
+	crossTagUses   crossTagUses
 	activeCrossTag uint16  // stands for busy for the calls that cross hash keys
 	waiting        []*Call // calls to retry or for which the window has no room, in order
 	retryPaused    bool    // again will send them
@@ -210,7 +210,7 @@ func (l *callList) remove(c *Call) {
 	if len(l.waiting) > 0 { // one of them may have waited for it
 		l.conn.host.Soon()
 	}
-	l.uncross(c)
+	l.releaseCrossTag(c)
 	for l.head < len(l.active) && l.active[l.head] == nil {
 		l.head++
 	}
@@ -268,7 +268,7 @@ func (l *callList) start(call *Call) {
 	now := l.conn.host.Now()
 	call.startNumber = l.outage.nextStartNumber(now)
 	*l.activeCounter(call)++
-	if size := len(call.Args); size > maxUnreservedArgBytes && !l.conn.closed && !l.conn.largeCommands.starting {
+	if size := len(call.Args); size > maxUnreservedArgBytes && !l.conn.closed && !l.conn.largeCommands.isStarting {
 		if call.reservedBytes, call.exceedsBudget = size, !l.memory.Reserve(size); call.exceedsBudget {
 			l.memory.Force(size)
 		}
@@ -524,7 +524,7 @@ func (c *Conn) Result(seq int32, result []byte) {
 func (c *Conn) handleReply(r *proto.Reply) {
 	call := c.calls.findByAttempt(r.Seq)
 	if call == nil {
-		c.blocked.take(r) // or it came too late
+		c.blocked.handleReply(r) // or it came too late
 		return
 	}
 	code := r.Code()

@@ -219,9 +219,9 @@ func (h *catalogHost) expectAtRest() {
 		l.activeCrossTag != 0 || l.window.inFlight != 0 {
 		h.t.Errorf("calls are still counted: %+v", *l)
 	}
-	q := &c.queue
-	if !c.closed && (len(l.crossTagUses) > 0 || c.exclusiveCommands != 0 || c.watching != 0 || q.sent || q.bytes != 0) {
-		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossTagUses, c.exclusiveCommands, c.watching, *q)
+	q := &c.writeQueue
+	if !c.closed && (len(l.crossTagUses) > 0 || c.exclusiveCommands != 0 || c.pendingWatches != 0 || q.batchIsActive || q.bytes != 0) {
+		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossTagUses, c.exclusiveCommands, c.pendingWatches, *q)
 	}
 	for g, s := range h.ids.streams {
 		if !s.Idle() {

@@ -89,7 +89,7 @@ func (l *clients) each(visit func(*clientState)) (accepted, commands uint64) {
 func (c *Conn) publishState() {
 	queued := -1
 	if c.transaction != nil {
-		queued = c.transaction.count + len(c.transaction.local)
+		queued = c.transaction.commandCount + len(c.transaction.localCommands)
 	}
 	c.updateMemoryOwner()
 	now, user := time.Since(processStart), c.host.User()
@@ -186,7 +186,7 @@ func listClients(c *Conn, cmd *command) verdict {
 	if problem != proceed {
 		var w resp.Writer // as in Redis, it does not abort a transaction
 		w.Error(string(problem))
-		c.replyEncoded(c.transaction.hold(w.B))
+		c.replyEncoded(c.transaction.deferReply(w.B))
 		return proceed
 	}
 	if c.inquiryWaits(cmd) {

@@ -139,29 +139,29 @@ type Conn struct {
 	timeoutReplyDeferred bool // the next reply waits for the rest of its pipeline
 	pipelineTimerSet     bool // the timer that ends this wait is set
 
-	replies replyQueue
-	writer  resp.Writer // saves an allocation in say
-	room    replyRoom
-	calls   callList
-	stores  stores
-	tags    tagSet // of the current command, in the spread layout
-	queue   writeQueue
-	// guardedEnd is the number of the first reply after the writes that a deletion must follow.
-	guardedEnd    uint64
-	largeCommands largeCommands
+	replies      replyQueue
+	writer       resp.Writer // saves an allocation in say
+	room         replyRoom
+	calls        callList
+	latestWrites latestWrites
+	currentTags  tagSet // of the current command, in the spread layout
+	writeQueue   writeQueue
+	// deletionBarrier is the number of the first reply after the writes that a deletion must follow.
+	deletionBarrier uint64
+	largeCommands   largeCommands
 
-	transaction *transaction
-	watched     []*watch
-	txMemory    membudget.Claim // of transaction and watched
-	watching    int             // WATCH requests in flight
-	wide        *splitCommand   // the split command with parts that have yet to start, if any
-	blocked     *blocked        // the command that waits for a key, if any
-	wakeAt      int64           // when the timer for blocked fires; 0: none is set
-	subscribed  *subscriber     // nil before the first subscription command
-	monitor     *monitor        // nil unless it has sent MONITOR
-	cache       *cache          // nil until CLIENT TRACKING concerns the connection
-	scripts     scriptFinder
-	points      points
+	transaction    *transaction
+	watchedKeys    []*watchedKey
+	txMemory       membudget.Claim // of transaction and watched
+	pendingWatches int             // WATCH requests in flight
+	windowedSplit  *splitCommand   // the split command with parts that have yet to start, if any
+	blocked        *blockedCommand // the command that waits for a key, if any
+	blockedTimerAt int64           // when the timer for blocked fires; 0: none is set
+	subscribed     *subscriber     // nil before the first subscription command
+	monitor        *monitor        // nil unless it has sent MONITOR
+	cache          *cache          // nil until CLIENT TRACKING concerns the connection
+	scripts        scriptFinder
+	points         points
 
 	lastSentinelView *sentinel.View // the view behind the latest reply to SENTINEL, if any
 	onSentinelPort   bool           // the connection is one of the Sentinel listener
@@ -199,7 +199,7 @@ func (c *Conn) Closed() {
 	c.calls.close()
 	c.largeCommands.clear()
 	c.room.Release()
-	c.blocked.leave()
+	c.blocked.close()
 	c.txMemory.Clear()
 	c.subscribed.clear()
 	c.cache.close()
@@ -210,7 +210,7 @@ func (c *Conn) Closed() {
 // Resume continues the commands that need another request.
 func (c *Conn) Resume() {
 	c.calls.resume()
-	c.sendQueue()
+	c.sendQueuedWrites()
 	c.points.resume()
 	c.blocked.advance()
 }
@@ -295,7 +295,7 @@ func (c *Conn) fillReply(number uint64, part int, text []byte) {
 	if c.cache != nil && c.cache.delays(number, text) {
 		return
 	}
-	c.wide.partAnswered(number, text)
+	c.windowedSplit.recordPartReply(number, text)
 	c.replies.fill(number, part, text, c.v3)
 	if c.replies.isTruncated {
 		c.closeReason = ErrUnknownOutcome
@@ -317,10 +317,10 @@ func (c *Conn) flushReplies() {
 	if c.closeReason != nil && c.replies.isDrained() {
 		c.host.Close(c.closeReason)
 	}
-	if c.queueIsDue() {
+	if c.writeQueueIsDue() {
 		c.host.Soon()
 	}
-	c.largeCommands.release()
+	c.largeCommands.releaseAnswered()
 	c.releaseReplyRoom()
 	c.resumeInput()
 }

@@ -165,7 +165,7 @@ func (c *Conn) login(user, password string, welcome func() []byte) {
 // need no table.
 func queueSelect(c *Conn, cmd *command) verdict {
 	if _, table, ok := c.server.resolveDatabase(cmd.words[1]); ok {
-		c.transaction.leaves = table != c.db.table.Name
+		c.transaction.selectsOtherTable = table != c.db.table.Name
 	}
 	return queueLocal(c, cmd)
 }

@@ -27,21 +27,21 @@ const maxListedTags = 512
 
 // tagSet is the partition hashes of a request in the spread layout.
 type tagSet struct {
-	hashes  []uint64 // may repeat; incomplete if wide
-	several bool
-	wide    bool
-	first   []byte // the hash key of hashes[0]
+	hashes       []uint64 // may repeat; incomplete if wide
+	hasSeveral   bool
+	isIncomplete bool
+	firstHashKey []byte // the hash key of hashes[0]
 }
 
 func (s *tagSet) add(hashKey []byte) {
 	if len(s.hashes) == 0 {
-		s.first = append(s.first[:0], hashKey...)
-	} else if bytes.Equal(hashKey, s.first) {
+		s.firstHashKey = append(s.firstHashKey[:0], hashKey...)
+	} else if bytes.Equal(hashKey, s.firstHashKey) {
 		return
 	} else {
-		s.several = true
+		s.hasSeveral = true
 		if len(s.hashes) == maxListedTags {
-			s.wide = true
+			s.isIncomplete = true
 			return
 		}
 	}
@@ -57,15 +57,15 @@ func (s *tagSet) addCommand(cmd *command) {
 	}
 }
 
-func (s *tagSet) reset() { *s = tagSet{hashes: s.hashes[:0], first: s.first[:0]} }
+func (s *tagSet) reset() { *s = tagSet{hashes: s.hashes[:0], firstHashKey: s.firstHashKey[:0]} }
 
-// crossings counts, by partition hash, the reads and the writes of a connection that cross hash keys
+// crossTagUses counts, by partition hash, the reads and the writes of a connection that cross hash keys
 // or are queued.
-type crossings map[uint64]struct{ reads, writes int32 }
+type crossTagUses map[uint64]struct{ reads, writes int32 }
 
-func (x *crossings) count(hashes []uint64, write bool, n int32) {
+func (x *crossTagUses) count(hashes []uint64, write bool, n int32) {
 	if *x == nil {
-		*x = crossings{}
+		*x = crossTagUses{}
 	}
 	for _, hash := range hashes {
 		uses := (*x)[hash]
@@ -82,16 +82,16 @@ func (x *crossings) count(hashes []uint64, write bool, n int32) {
 	}
 }
 
-// crossing is the part of a Call that crosses hash keys.
-type crossing struct {
-	hashes []uint64 // as counted in callList.crossTagUses
-	write  bool
+// crossTagRequest is the part of a Call that crosses hash keys.
+type crossTagRequest struct {
+	hashes  []uint64 // as counted in callList.crossTagUses
+	isWrite bool
 }
 
-// cross makes a call that has yet to start one across the hash keys of a set.
-func (l *callList) cross(call *Call, tags *tagSet) {
-	call.crossTag = &crossing{write: call.isWrite}
-	if tags.wide {
+// markCrossTag makes a call that has yet to start one across the hash keys of a set.
+func (l *callList) markCrossTag(call *Call, tags *tagSet) {
+	call.crossTag = &crossTagRequest{isWrite: call.isWrite}
+	if tags.isIncomplete {
 		call.isExclusive = true
 		l.conn.exclusiveCommands++
 	} else {
@@ -99,72 +99,72 @@ func (l *callList) cross(call *Call, tags *tagSet) {
 		l.crossTagUses.count(tags.hashes, call.isWrite, 1)
 	}
 	if call.isWrite {
-		l.conn.stores.addSpread(call.replyNumber)
+		l.conn.latestWrites.addForAllHashes(call.replyNumber)
 		l.conn.replies.at(call.replyNumber).markCrossTagWrite()
 	}
 }
 
-// crossLate is cross for a call that was built for another layout. Until it ends, no other call is
+// markRebuiltCrossTag is cross for a call that was built for another layout. Until it ends, no other call is
 // sent and no command starts; see adaptToLayout.
-func (l *callList) crossLate(call *Call) {
+func (l *callList) markRebuiltCrossTag(call *Call) {
 	*l.activeCounter(call)--
 	if call.crossTag == nil {
-		call.crossTag = &crossing{write: call.isWrite}
+		call.crossTag = &crossTagRequest{isWrite: call.isWrite}
 	}
 	*l.activeCounter(call)++
 }
 
-func (l *callList) uncross(call *Call) {
+func (l *callList) releaseCrossTag(call *Call) {
 	if x := call.crossTag; x != nil {
-		l.crossTagUses.count(x.hashes, x.write, -1)
+		l.crossTagUses.count(x.hashes, x.isWrite, -1)
 		x.hashes = nil
 	}
 }
 
-// turn is the time at which a request in the spread layout may start.
-type turn uint8
+// startCondition is the time at which a request in the spread layout may start.
+type startCondition uint8
 
 const (
-	startsNow turn = iota
-	// afterWrites means after the connection's earlier writes.
-	afterWrites
-	// afterReplies means that it must be served again when a reply has arrived.
-	afterReplies
+	startNow startCondition = iota
+	// startAfterWrites means after the connection's earlier writes.
+	startAfterWrites
+	// startAfterReplies means that it must be served again when a reply has arrived.
+	startAfterReplies
 )
 
-// turnOf orders a request among the earlier ones. signals says that a consumer may wait for it.
-func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
+// startConditionOf orders a request among the earlier ones. signals says that a consumer may wait for it.
+func (c *Conn) startConditionOf(tags *tagSet, write, consumerMayWait bool) startCondition {
 	l := &c.calls
 	switch {
 	case c.replies.isEmpty():
-		return startsNow
-	case c.watching > 0, tags.wide:
-		return afterReplies
+		return startNow
+	case c.pendingWatches > 0, tags.isIncomplete:
+		return startAfterReplies
 	}
-	follows := false
+	hasEarlierWrite := false
 	for _, hash := range tags.hashes {
 		uses := l.crossTagUses[hash]
 		switch {
-		case uses.reads > 0, (write || tags.several) && l.hasActiveRead(hash):
-			return afterReplies
-		case l.writePathReads[hash%hashBuckets] > 0 && (tags.several || write && len(c.queue.list) > 0): // no chain orders them
-			return afterReplies
-		case !write && (uses.writes > 0 || tags.several && l.hasActiveWrite(hash) || l.readMustWait(hash)):
-			return afterReplies
+		case uses.reads > 0, (write || tags.hasSeveral) && l.hasActiveRead(hash):
+			return startAfterReplies
+		case l.writePathReads[hash%hashBuckets] > 0 && (tags.hasSeveral || write && len(c.writeQueue.writes) > 0): // no chain orders them
+			return startAfterReplies
+		case !write && (uses.writes > 0 || tags.hasSeveral && l.hasActiveWrite(hash) || l.readMustWait(hash)):
+			return startAfterReplies
 		}
-		follows = follows || uses.writes > 0
+		hasEarlierWrite = hasEarlierWrite || uses.writes > 0
 	}
-	if write && (follows || len(c.queue.list) > 0 ||
-		tags.several && c.stores.anyUnanswered(&c.replies) && !plantedbug.Is(CrossWithoutWaiting) ||
-		signals && c.stores.unanswered(tags.hashes[0], &c.replies) && !plantedbug.Is(SignalWithoutWaiting)) {
-		return afterWrites
+	if write && (hasEarlierWrite || len(c.writeQueue.writes) > 0 ||
+		tags.hasSeveral && c.latestWrites.hasUnanswered(&c.replies) && !plantedbug.Is(CrossWithoutWaiting) ||
+		consumerMayWait && c.latestWrites.hasUnansweredElsewhere(tags.hashes[0], &c.replies) && !plantedbug.Is(SignalWithoutWaiting)) {
+		return startAfterWrites
 	}
-	return startsNow
+	return startNow
 }
 
 // routeSpread is the end of Conn.route for a command that goes to its keys.
 func (c *Conn) routeSpread(cmd *command) verdict {
-	tags := &c.tags
+	tags := &c.currentTags
 	tags.reset()
 	if cmd.mayBlock { // it runs alone
 		if cmd.placement.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
@@ -172,14 +172,14 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 		}
 		return proceed
 	}
-	signals := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
+	consumerMayWait := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
 	if cmd.Has(redis.Releases) {
-		signals = c.guardedEnd > c.replies.headNumber
+		consumerMayWait = c.deletionBarrier > c.replies.headNumber
 	} else if cmd.isWrite {
-		c.guardNext()
+		c.advanceDeletionBarrier()
 	}
 	// Without crossings, the queue is empty too.
-	if !cmd.placement.Spread && !signals && (len(c.calls.crossTagUses) == 0 || plantedbug.Is(OvertakeCrossing)) {
+	if !cmd.placement.Spread && !consumerMayWait && (len(c.calls.crossTagUses) == 0 || plantedbug.Is(OvertakeCrossing)) {
 		if c.couldOvertake(cmd) {
 			return postpone
 		}
@@ -189,28 +189,30 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 	if len(tags.hashes) == 0 {
 		tags.add(cmd.placement.Hash)
 	}
-	switch c.turnOf(tags, cmd.isWrite, signals) {
-	case afterWrites:
-		if cmd.joinsWriteQueue = c.queue.admits(cmd); !cmd.joinsWriteQueue {
+	switch c.startConditionOf(tags, cmd.isWrite, consumerMayWait) {
+	case startAfterWrites:
+		if cmd.joinsWriteQueue = c.writeQueue.accepts(cmd); !cmd.joinsWriteQueue {
 			return postpone
 		}
-	case afterReplies:
+	case startAfterReplies:
 		return postpone
-	case startsNow:
+	case startNow:
 	}
 	return proceed
 }
 
-// guardNext makes later deletions wait for the write that is being served.
-func (c *Conn) guardNext() { c.guardedEnd = c.replies.headNumber + uint64(c.replies.size()) + 1 }
-
-// awaitsCrossings reports whether a command that does not go to its keys could overtake a queued
-// write, or a request across hash keys.
-func (c *Conn) awaitsCrossings(cmd *command) bool {
-	return !cmd.inTransaction && cmd.Route != redis.ToKeys && (len(c.queue.list) > 0 || cmd.Name == "watch")
+// advanceDeletionBarrier makes later deletions wait for the write that is being served.
+func (c *Conn) advanceDeletionBarrier() {
+	c.deletionBarrier = c.replies.headNumber + uint64(c.replies.size()) + 1
 }
 
-// placeSpread is transaction.place for the spread layout.
+// mustWaitForCrossTag reports whether a command that does not go to its keys could overtake a queued
+// write, or a request across hash keys.
+func (c *Conn) mustWaitForCrossTag(cmd *command) bool {
+	return !cmd.inTransaction && cmd.Route != redis.ToKeys && (len(c.writeQueue.writes) > 0 || cmd.Name == "watch")
+}
+
+// placeSpread is transaction.placeCommand for the spread layout.
 func (t *transaction) placeSpread(cmd *command) verdict {
 	if cmd.Route == redis.ToTable {
 		return verdict(cmd.WholeTableError())
@@ -220,9 +222,9 @@ func (t *transaction) placeSpread(cmd *command) verdict {
 }
 
 // tagsWith returns the hash keys of a transaction and of its watched keys.
-func (t *transaction) tagsWith(watched []*watch) *tagSet {
+func (t *transaction) tagsWith(watched []*watchedKey) *tagSet {
 	tags := t.tags
-	tags.hashes, tags.first = slices.Clip(tags.hashes), slices.Clone(tags.first)
+	tags.hashes, tags.firstHashKey = slices.Clip(tags.hashes), slices.Clone(tags.firstHashKey)
 	for _, w := range watched {
 		tags.add(keystore.HashKey(w.name))
 	}

@@ -102,8 +102,8 @@ func TestWaitingWritesAreOneTransaction(t *testing.T) {
 		t.Fatalf("the second request is %+v", batch)
 	}
 	h.reply(proto.ErrOK, "*3\r\n:1\r\n+OK\r\n-WRONGTYPE\r\n")
-	if got := string(h.out); got != "+OK\r\n:1\r\n+OK\r\n-WRONGTYPE\r\n" || len(h.conn.calls.crossTagUses) > 0 || h.conn.queue.bytes != 0 {
-		t.Errorf("replies %q; left over: %v, %d bytes", got, h.conn.calls.crossTagUses, h.conn.queue.bytes)
+	if got := string(h.out); got != "+OK\r\n:1\r\n+OK\r\n-WRONGTYPE\r\n" || len(h.conn.calls.crossTagUses) > 0 || h.conn.writeQueue.bytes != 0 {
+		t.Errorf("replies %q; left over: %v, %d bytes", got, h.conn.calls.crossTagUses, h.conn.writeQueue.bytes)
 	}
 }
 

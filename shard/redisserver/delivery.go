@@ -13,7 +13,7 @@ import (
 
 // mayDeliverJob reports whether the reply to a command may be a job. t is the open transaction, or nil.
 func (cmd *command) mayDeliverJob(t *transaction) bool {
-	return !cmd.inTransaction && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.consumes && cmd.Name == "exec")
+	return !cmd.inTransaction && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.hasPop && cmd.Name == "exec")
 }
 
 // markCrossTagWrite marks the reply to a write across hash keys. Its home replies before the

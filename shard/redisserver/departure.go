@@ -73,7 +73,7 @@ func (c *Conn) PeerEnded() {
 	}
 	switch {
 	case c.blocked != nil:
-		d.waitAtEnd = time.Duration(d.endedAt - c.blocked.started)
+		d.waitAtEnd = time.Duration(d.endedAt - c.blocked.startedAt)
 	case l.head < len(l.active) && l.active[l.head].wasAttempted:
 		oldest := l.active[l.head]
 		d.waitAtEnd = l.waitTime(oldest, d.endedAt)
@@ -112,8 +112,8 @@ func (c *Conn) cancelSlowCrossTagWrites(limit time.Duration) {
 			c.host.Cancel(call.Seq)
 		}
 	}
-	if b := c.blocked; b != nil && b.crosses && b.trying.sent && b.triedAt <= before {
-		c.host.Cancel(b.trying.seq)
+	if b := c.blocked; b != nil && b.attemptIsCrossTag && b.attempt.inFlight && b.attemptSentAt <= before {
+		c.host.Cancel(b.attempt.seq)
 	}
 	c.host.After(minClientTimeout, func() { c.cancelSlowCrossTagWrites(limit) })
 }
@@ -214,9 +214,9 @@ func (c *Conn) awaitCluster() (waits bool) {
 	return c.awaitMetadata(c.server.Limits.Reply)
 }
 
-// abandoned reports whether a blocking command must make no further attempt, because no client may
+// isAbandoned reports whether a blocking command must make no further attempt, because no client may
 // be left to take the element. As in Redis, the end of the input ends a command that waits.
-func (b *blocked) abandoned(now int64) bool {
+func (b *blockedCommand) isAbandoned(now int64) bool {
 	c, d := b.conn, &b.conn.departure
-	return d.inputEnded && (b.waited || d.isStopped || d.mayHaveTimedOut() || c.host.Departed() || b.failed && d.forbidsWait(b.started, now))
+	return d.inputEnded && (b.allKeysWereEmpty || d.isStopped || d.mayHaveTimedOut() || c.host.Departed() || b.lastAttemptFailed && d.forbidsWait(b.startedAt, now))
 }

@@ -47,7 +47,7 @@ func (cmd *command) effect(t *transaction) effect {
 		return noEffect
 	case cmd.isWrite && (cmd.usesGeoIndex || cmd.Route == redis.ToTable):
 		return stepwiseEffect
-	case cmd.isWrite, t != nil && t.write: // EXEC
+	case cmd.isWrite, t != nil && t.hasWrite: // EXEC
 		return atomicEffect
 	}
 	return noEffect
@@ -90,7 +90,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
-		if c.exclusiveCommands > 0 || c.replies.size() >= c.server.MaxPendingCommands || len(c.calls.waiting) > 0 || c.largeCommands.waits() {
+		if c.exclusiveCommands > 0 || c.replies.size() >= c.server.MaxPendingCommands || len(c.calls.waiting) > 0 || c.largeCommands.isWaiting() {
 			c.pauseInput()
 			return consumed, 0, nil
 		}
@@ -120,7 +120,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 		c.commandCount++
 		c.stats.countInput(n, now)
 		c.metadataWaitStart = 0
-		c.largeCommands.consumed()
+		c.largeCommands.resetAfterCommand()
 	}
 	if c.closeReason != nil {
 		consumed = len(in)
@@ -170,7 +170,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	}
 	if v != proceed && v != postpone {
 		if c.transaction != nil {
-			c.transaction.bad = true
+			c.transaction.isAborted = true
 		}
 		c.scripts.abandon()
 		c.replyEncoded(c.refusalReply(cmd, v))
@@ -213,7 +213,7 @@ func (c *Conn) authorize(cmd *command) verdict {
 	if problem != "" {
 		return verdict(problem)
 	}
-	if cmd.inTransaction && c.transaction.leaves && cmd.Name != "select" && (cmd.Route != redis.ToConnection || cmd.handler.queue != nil) {
+	if cmd.inTransaction && c.transaction.selectsOtherTable && cmd.Name != "select" && (cmd.Route != redis.ToConnection || cmd.handler.queue != nil) {
 		return selectInTransaction
 	}
 	if c.monitor != nil && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable) {
@@ -265,7 +265,7 @@ func (c *Conn) admit(cmd *command) verdict {
 func (c *Conn) route(cmd *command) verdict {
 	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.inTransaction
 	switch {
-	case len(c.calls.crossTagUses) > 0 && c.awaitsCrossings(cmd):
+	case len(c.calls.crossTagUses) > 0 && c.mustWaitForCrossTag(cmd):
 		return postpone
 	case onPrimary && c.db.geoIndex != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
@@ -277,7 +277,7 @@ func (c *Conn) route(cmd *command) verdict {
 	case problem != "":
 		return verdict(problem)
 	case cmd.inTransaction:
-		return c.transaction.place(cmd, c.db.layout)
+		return c.transaction.placeCommand(cmd, c.db.layout)
 	case cmd.Route == redis.ToTable:
 		return proceed
 	case c.db.layout.Spread:
@@ -319,9 +319,9 @@ func (c *Conn) execute(cmd *command) verdict {
 func forward(c *Conn, cmd *command) verdict {
 	switch {
 	case cmd.joinsWriteQueue:
-		c.enqueue(cmd)
+		c.enqueueWrite(cmd)
 	case cmd.placement.Spread && !c.db.layout.Spread:
-		return split(c, cmd)
+		return startSplit(c, cmd)
 	default:
 		c.calls.start(c.prepareCommandCall(cmd))
 	}
@@ -333,9 +333,9 @@ func (c *Conn) prepareCommandCall(cmd *command) *Call {
 	number := c.replies.reserve()
 	call := c.prepareCall(&c.db.scope, number, 0, cmd.isWrite, cmd.placement.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.placement.Spread})
 	if cmd.placement.Spread {
-		c.calls.cross(call, &c.tags)
+		c.calls.markCrossTag(call, &c.currentTags)
 	} else if cmd.isWrite && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {
-		c.stores.add(call.Hash, number)
+		c.latestWrites.add(call.Hash, number)
 	}
 	if cmd.placement.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {
 		call.keyFingerprint = maphash.Bytes(keySeed, cmd.placement.First)

@@ -37,7 +37,7 @@ func flushHandler(tables func(*Conn) []*routes.Table) handler {
 			return proceed
 		},
 		queue: func(c *Conn, cmd *command) verdict {
-			c.transaction.flushes = true
+			c.transaction.hasFlush = true
 			return queueForPrimary(c, cmd)
 		},
 	}

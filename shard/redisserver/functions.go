@@ -35,7 +35,7 @@ func functionCommand(c *Conn, cmd *command) verdict {
 		return proceed
 	}
 	t := c.transaction
-	if v := t.place(&stored, c.db.layout); v != proceed {
+	if v := t.placeCommand(&stored, c.db.layout); v != proceed {
 		return c.confirmRefusal(v)
 	}
 	t.scripts.changes = t.scripts.changes || cmd.isWrite

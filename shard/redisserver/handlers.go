@@ -60,10 +60,10 @@ func init() {
 
 		"blpop":      {run: blockPop(listQueue)},
 		"brpop":      {run: blockPop(listQueue)},
-		"bzpopmin":   {run: blockPop(sortedQueue)},
-		"bzpopmax":   {run: blockPop(sortedQueue)},
+		"bzpopmin":   {run: blockPop(sortedSetQueue)},
+		"bzpopmax":   {run: blockPop(sortedSetQueue)},
 		"blmpop":     {run: blockMultiPop(listQueue)},
-		"bzmpop":     {run: blockMultiPop(sortedQueue)},
+		"bzmpop":     {run: blockMultiPop(sortedSetQueue)},
 		"blmove":     {run: blockMove},
 		"brpoplpush": {run: blockMove},
 		"xread":      {run: readStreams},

@@ -79,7 +79,7 @@ func (in *inquiry) reply(write func(*resp.Writer)) {
 	if c := in.conn; !c.closed {
 		w := c.newReply(nil)
 		write(&w)
-		in.answer(c.transaction.hold(c.endReply(&w)))
+		in.answer(c.transaction.deferReply(c.endReply(&w)))
 	}
 }
 
@@ -99,11 +99,11 @@ func (in *inquiry) change(q *inspect.Query, expected []byte, applied func([]insp
 	}
 	size := localCommandBytes + wordBytes*(len(q.Kill)+len(q.ResetSlowLog)+len(q.ResetLatency))
 	if v := t.makeRoom(size); v != proceed {
-		t.bad = true
+		t.isAborted = true
 		in.answer([]byte("-" + v + "\r\n"))
 		return
 	}
-	t.held += size
+	t.localBytes += size
 	in.answer(t.addLocal(func(w *resp.Writer) {
 		w.B = append(w.B, expected...)
 		c.host.After(0, func() { in.ask(q, func(reports []inspect.Report) { applied(reports) }) })

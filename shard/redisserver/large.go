@@ -21,17 +21,17 @@ type largeCommands struct {
 	memory  membudget.Claim
 	running []largeCommand // in order
 
-	wanted   int   // bytes that the next command waits for
-	since    int64 // when it began to wait
-	granted  int   // bytes that it has received after waiting
-	expired  bool  // it has waited for too long
-	starting bool  // the calls that start now are covered by a reservation
-	staging  staging
+	wantedBytes  int   // bytes that the next command waits for
+	waitStart    int64 // when it began to wait
+	grantedBytes int   // bytes that it has received after waiting
+	waitExpired  bool  // it has waited for too long
+	isStarting   bool  // the calls that start now are covered by a reservation
+	staging      staging
 }
 
 type largeCommand struct {
-	bytes int
-	end   uint64 // number of the first reply after it
+	bytes    int
+	replyEnd uint64 // number of the first reply after it
 }
 
 // execute is Conn.execute for a command that may need a reservation.
@@ -45,28 +45,28 @@ func (l *largeCommands) execute(cmd *command) verdict {
 		return c.execute(cmd)
 	}
 	switch {
-	case l.granted > 0:
-		bytes, l.granted = l.granted, 0
-	case l.expired:
+	case l.grantedBytes > 0:
+		bytes, l.grantedBytes = l.grantedBytes, 0
+	case l.waitExpired:
 		return redis.NoMemory
 	case cmd.mayBlock: // it could keep the overdraft for ever
 		if !l.memory.ResizeWithin(l.memory.Held() + bytes) {
 			return redis.NoMemory
 		}
 	case !l.reserve(bytes):
-		l.wanted, l.since = bytes, c.host.Now()
+		l.wantedBytes, l.waitStart = bytes, c.host.Now()
 		c.host.After(roomCheckInterval, l.retry)
 		return postpone
 	}
-	if !l.staging.ready(c, cmd) {
-		l.granted = bytes
+	if !l.staging.prepare(c, cmd) {
+		l.grantedBytes = bytes
 		return postpone
 	}
-	l.starting = true
+	l.isStarting = true
 	v := c.execute(cmd)
-	l.starting, l.staging = false, staging{}
+	l.isStarting, l.staging = false, staging{}
 	l.running = append(l.running, largeCommand{bytes, c.replies.headNumber + uint64(c.replies.size())})
-	l.release()
+	l.releaseAnswered()
 	return v
 }
 
@@ -78,9 +78,9 @@ func (l *largeCommands) reserve(bytes int) bool {
 	return l.memory.Resize(bytes)
 }
 
-// waits reports whether the next command waits for memory or for its copy. It is not parsed again
+// isWaiting reports whether the next command waits for memory or for its copy. It is not parsed again
 // meanwhile.
-func (l *largeCommands) waits() bool { return l.wanted > 0 || l.staging.pending() }
+func (l *largeCommands) isWaiting() bool { return l.wantedBytes > 0 || l.staging.isCopying() }
 
 // retry asks again for the memory of the waiting command.
 func (l *largeCommands) retry() {
@@ -88,29 +88,29 @@ func (l *largeCommands) retry() {
 	switch {
 	case c.closed:
 		return
-	case l.reserve(l.wanted):
-		l.granted = l.wanted
-	case c.host.Now()-l.since >= int64(maxCommandWait):
-		l.expired = true
+	case l.reserve(l.wantedBytes):
+		l.grantedBytes = l.wantedBytes
+	case c.host.Now()-l.waitStart >= int64(maxCommandWait):
+		l.waitExpired = true
 	default:
 		c.host.After(roomCheckInterval, l.retry)
 		return
 	}
-	l.wanted = 0
+	l.wantedBytes = 0
 	c.resumeInput()
 }
 
-// consumed is called after each command, which may have been refused after its wait.
-func (l *largeCommands) consumed() {
-	if l.granted > 0 || l.expired || l.staging.buffer != nil {
-		l.free(l.granted)
-		l.granted, l.expired, l.staging = 0, false, staging{}
+// resetAfterCommand is called after each command, which may have been refused after its wait.
+func (l *largeCommands) resetAfterCommand() {
+	if l.grantedBytes > 0 || l.waitExpired || l.staging.buffer != nil {
+		l.free(l.grantedBytes)
+		l.grantedBytes, l.waitExpired, l.staging = 0, false, staging{}
 	}
 }
 
-// release returns the memory of the commands that are answered.
-func (l *largeCommands) release() {
-	for len(l.running) > 0 && l.running[0].end <= l.conn.replies.headNumber {
+// releaseAnswered returns the memory of the commands that are answered.
+func (l *largeCommands) releaseAnswered() {
+	for len(l.running) > 0 && l.running[0].replyEnd <= l.conn.replies.headNumber {
 		l.free(l.running[0].bytes)
 		l.running = l.running[1:]
 	}
@@ -121,5 +121,5 @@ func (l *largeCommands) free(bytes int) { l.memory.Force(l.memory.Held() - bytes
 // clear releases everything.
 func (l *largeCommands) clear() {
 	l.memory.Clear()
-	l.running, l.granted, l.staging = nil, 0, staging{}
+	l.running, l.grantedBytes, l.staging = nil, 0, staging{}
 }

@@ -9,7 +9,7 @@ import (
 func (c *Conn) couldOvertake(cmd *command) bool {
 	// A value that is read before WATCH takes effect may change unnoticed, and a read or WATCH in
 	// flight must not see a later write.
-	waits := c.watching > 0
+	waits := c.pendingWatches > 0
 	if cmd.placement.Spread {
 		cmd.EachKey(cmd.words, func(i int) bool {
 			hash := proto.KeyHash(c.db.layout.HashKey(cmd.words[i]))
@@ -24,7 +24,7 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 	hash := proto.KeyHash(cmd.placement.Hash)
 	mayWriteKeys := cmd.placement.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys
 	return waits || mayWriteKeys && c.calls.hasActiveRead(hash) ||
-		cmd.Has(redis.Announces) && c.stores.unanswered(hash, &c.replies)
+		cmd.Has(redis.Announces) && c.latestWrites.hasUnansweredElsewhere(hash, &c.replies)
 }
 
 // Pipelined writes to different partitions run concurrently. But a producer often stores a job and
@@ -32,38 +32,40 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 // redis.Announces) waits for the connection's earlier writes under other hash keys, unless those
 // are pushes too.
 
-// stores holds a connection's latest write that is not a push, and the latest one with another
+// latestWrites holds a connection's latest write that is not a push, and the latest one with another
 // hash. In the spread layout pushes count too.
-type stores [2]struct {
-	hash uint64
-	end  uint64 // the number of its reply, plus 1
+type latestWrites [2]struct {
+	hash     uint64
+	replyEnd uint64 // the number of its reply, plus 1
 }
 
 // add records a write with the partition hash of its keys.
-func (s *stores) add(hash, number uint64) {
+func (s *latestWrites) add(hash, number uint64) {
 	if s[0].hash != hash {
 		s[1] = s[0]
 	}
-	s[0].hash, s[0].end = hash, number+1
+	s[0].hash, s[0].replyEnd = hash, number+1
 }
 
-// addSpread records a write with several hash keys.
-func (s *stores) addSpread(number uint64) {
+// addForAllHashes records a write with several hash keys.
+func (s *latestWrites) addForAllHashes(number uint64) {
 	s.add(0, number)
 	s.add(1, number)
 }
 
 // changeTable makes the writes so far count as under another hash key than any later one.
-func (s *stores) changeTable() { s[1] = s[0] }
+func (s *latestWrites) changeTable() { s[1] = s[0] }
 
-// anyUnanswered reports whether any write is unanswered.
-func (s *stores) anyUnanswered(replies *replyQueue) bool { return s[0].end > replies.headNumber }
+// hasUnanswered reports whether any write is unanswered.
+func (s *latestWrites) hasUnanswered(replies *replyQueue) bool {
+	return s[0].replyEnd > replies.headNumber
+}
 
-// unanswered reports whether a write with a hash other than the given one is unanswered.
-func (s *stores) unanswered(hash uint64, replies *replyQueue) bool {
+// hasUnansweredElsewhere reports whether a write with a hash other than the given one is unanswered.
+func (s *latestWrites) hasUnansweredElsewhere(hash uint64, replies *replyQueue) bool {
 	latest := &s[0]
 	if latest.hash == hash {
 		latest = &s[1]
 	}
-	return latest.end > replies.headNumber
+	return latest.replyEnd > replies.headNumber
 }

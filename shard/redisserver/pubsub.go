@@ -267,10 +267,10 @@ func queryPubSub(c *Conn, cmd *command) verdict {
 	}
 	c.withReadPermission(func(failure []byte, reply func([]byte)) {
 		if failure != nil {
-			reply(c.transaction.hold(failure))
+			reply(c.transaction.deferReply(failure))
 			return
 		}
-		c.broadcastQuery(q, func(text []byte) { reply(c.transaction.hold(text)) })
+		c.broadcastQuery(q, func(text []byte) { reply(c.transaction.deferReply(text)) })
 	})
 	return proceed
 }

@@ -79,7 +79,7 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	case !at.Spread, layout.Spread:
 		req.HashKey, req.CrossTag = at.Hash, at.Spread
 		if at.Spread {
-			l.crossLate(call)
+			l.markRebuiltCrossTag(call)
 		}
 		l.rehash(call, proto.KeyHash(at.Hash))
 		call.Args = req.AppendArgs(nil)
@@ -113,9 +113,9 @@ func (l *callList) rejoinParts(first *Call) bool {
 	if started < 2 || a.missingParts < started || redis.Find(first.words()[0]).Split == redis.Whole { // WATCH
 		return true
 	}
-	wide := c.wide != nil && c.wide.number == first.replyNumber
-	if wide {
-		started = c.wide.window
+	isWindowed := c.windowedSplit != nil && c.windowedSplit.replyNumber == first.replyNumber
+	if isWindowed {
+		started = c.windowedSplit.windowSize
 	}
 	others := l.active[l.indexOf(first.firstSeq)+1:]
 	if len(others) < started-1 {
@@ -131,8 +131,8 @@ func (l *callList) rejoinParts(first *Call) bool {
 	for _, part := range others {
 		words, write, part.isSuperseded = append(words, part.words()[1:]...), write || part.isWrite, true
 	}
-	if wide {
-		words, c.wide = c.wide.words, nil
+	if isWindowed {
+		words, c.windowedSplit = c.windowedSplit.words, nil
 		c.exclusiveCommands--
 	}
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
@@ -164,28 +164,28 @@ func (c *Call) words() [][]byte {
 
 // adaptToLayout adapts the queued commands to the layout of their table. The transaction aborts if
 // their keys can no longer be used together.
-func (t *transaction) followLayout(layout keystore.Layout) {
+func (t *transaction) adaptToLayout(layout keystore.Layout) {
 	if t.layout == layout {
 		return
 	}
-	at, _ := placeAll(layout, slices.Concat(t.commands.list...))
-	t.layout, t.hash, t.tags, t.bad = layout, nil, tagSet{}, t.bad || at.Spread && !layout.Spread
+	at, _ := placeAll(layout, slices.Concat(t.commands.chunks...))
+	t.layout, t.hashKey, t.tags, t.isAborted = layout, nil, tagSet{}, t.isAborted || at.Spread && !layout.Spread
 	if at.Keys > 0 {
-		t.hash = append([]byte{}, at.Hash...)
+		t.hashKey = append([]byte{}, at.Hash...)
 	}
 	if layout.Spread && (at.Keys > 0 || at.Spread) {
 		t.tags.add(at.Hash)
-		t.tags.several, t.tags.wide = at.Spread, at.Spread
+		t.tags.hasSeveral, t.tags.isIncomplete = at.Spread, at.Spread
 	}
 }
 
 // adaptToLayout adapts the keys of a blocked command to the layout of their table.
-func (b *blocked) followLayout(layout keystore.Layout) {
+func (b *blockedCommand) adaptToLayout(layout keystore.Layout) {
 	b.layout = layout
-	for i := range b.waits {
-		w := &b.waits[i]
-		if w.hash = layout.HashKey(w.key); !b.joint && !bytes.Equal(w.hash, b.waits[0].hash) {
-			b.opening = nil // the keys are tried one by one
+	for i := range b.keyWaits {
+		w := &b.keyWaits[i]
+		if w.hashKey = layout.HashKey(w.key); !b.attemptCoversAllKeys && !bytes.Equal(w.hashKey, b.keyWaits[0].hashKey) {
+			b.firstAttempt = nil // the keys are tried one by one
 		}
 	}
 }

@@ -92,13 +92,13 @@ func (l *callList) checkRoutes() bool {
 
 // checkRoute repeats an attempt whose primary was replaced. It reports whether an attempt with an
 // ID remains. b may be nil.
-func (b *blocked) checkRoute() bool {
-	if b == nil || !b.trying.attempts.Identified() {
+func (b *blockedCommand) checkRoute() bool {
+	if b == nil || !b.attempt.retry.Identified() {
 		return false
 	}
-	c, r := b.conn, &b.trying
-	if r.sent && (tablePartition{c.db.table, r.part}).primaryWasReplaced(r.seen, time.Duration(c.host.Now()-r.at)+c.server.Limits.Reply) {
-		b.attemptFailed(route.Lost, proto.ErrOK)
+	c, r := b.conn, &b.attempt
+	if r.inFlight && (tablePartition{c.db.table, r.partition}).primaryWasReplaced(r.routeMap, time.Duration(c.host.Now()-r.dueAt)+c.server.Limits.Reply) {
+		b.handleAttemptFailure(route.Lost, proto.ErrOK)
 		c.host.Soon()
 	}
 	return true

@@ -71,7 +71,7 @@ func TestLaterCommandsDoNotChangeHowAnEarlierOneIsSent(t *testing.T) {
 		"transaction":          {spread, "watch mine;multi;incr mine;incr mine2;exec", refuseBriefly(proto.ErrBusy)},
 		"blocking pop":         {noLayout, "blpop mine mine2 0.2", changeTo(single)},
 		"scan of a key":        {noLayout, "hscan mine 0", changeTo(spread)},
-		"wide command":         {noLayout, withKeys("mset", splitWindow+1, " v"), refuseBriefly(proto.ErrBusy)},
+		"wide command":         {noLayout, withKeys("mset", maxSplitWindow+1, " v"), refuseBriefly(proto.ErrBusy)},
 		"new hash key":         {single, "incr mine;get mine2", changeTo(noLayout)},
 		"batch for new layout": {spread, queued, changeTo(single)},
 		"split for new layout": {single, "mset mine1 1 mine2 2", changeTo(noLayout)},
@@ -274,7 +274,7 @@ func TestRefusalsWaitOnlyOnceForAbsentMetaServers(t *testing.T) {
 func TestCommandThatWasSplitForAFormerLayoutIsAtomic(t *testing.T) {
 	t.Parallel()
 	for _, layout := range []string{proto.LayoutSingle, proto.LayoutSpread} {
-		for _, keys := range []int{2, 2 * initialWindow, splitWindow + 1} {
+		for _, keys := range []int{2, 2 * initialWindow, maxSplitWindow + 1} {
 			for _, pipeline := range []string{
 				withKeys("mset", keys, " v"), withKeys("del", keys, ""), withKeys("mget", keys, ""),
 				"set mine1 new;" + withKeys("mget", keys, ""),

@@ -285,7 +285,7 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 		}
 		w.B = result.text
 	}
-	c.replyEncoded(c.transaction.hold(w.B))
+	c.replyEncoded(c.transaction.deferReply(w.B))
 	return proceed
 }
 

@@ -95,7 +95,7 @@ func checkSelect(c *Conn, cmd *command) verdict {
 func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
 	if number, table, ok := c.server.resolveDatabase(words[1]); ok {
 		if table != c.db.table.Name {
-			c.stores.changeTable()
+			c.latestWrites.changeTable()
 		}
 		c.db.switchTo(number, table)
 		c.updateMemoryOwner()

@@ -9,27 +9,27 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// splitWindow limits the parts of a command that are in flight, so that a command with many keys
-// does not hold the event loop. Large parts are limited to about splitBytes instead.
-const splitWindow, splitBytes = 1000, largebuf.Above
+// maxSplitWindow limits the parts of a command that are in flight, so that a command with many keys
+// does not hold the event loop. Large parts are limited to about maxSplitWindowBytes instead.
+const maxSplitWindow, maxSplitWindowBytes = 1000, largebuf.Above
 
 // splitCommand is a command that is executed key by key.
 type splitCommand struct {
 	scope
-	conn   *Conn
-	cmd    *redis.Command
-	words  [][]byte
-	number uint64 // of its reply
+	conn        *Conn
+	cmd         *redis.Command
+	words       [][]byte
+	replyNumber uint64 // of its reply
 
 	// These are used if it has more parts than its window. Later commands then wait for the last
 	// part to start.
-	window            int
-	started, answered int
-	failed            bool // a part has failed, so no further one starts
-	scheduled         bool
+	windowSize                  int
+	startedParts, answeredParts int
+	hasFailedPart               bool // a part has failed, so no further one starts
+	fillScheduled               bool
 }
 
-func split(c *Conn, cmd *command) verdict {
+func startSplit(c *Conn, cmd *command) verdict {
 	if (len(cmd.words)-1)%cmd.Keys.Step != 0 {
 		return verdict(cmd.ArityError(cmd.words[0]))
 	}
@@ -40,26 +40,26 @@ func split(c *Conn, cmd *command) verdict {
 // startParts executes a command key by key, for a reply that is reserved.
 func startParts(c *Conn, in scope, cmd *command, number uint64) {
 	n := cmd.placement.Keys
-	s := splitCommand{scope: in, conn: c, cmd: cmd.Command, words: cmd.words, number: number}
+	s := splitCommand{scope: in, conn: c, cmd: cmd.Command, words: cmd.words, replyNumber: number}
 	a := c.replies.at(number)
 	*a = pendingReply{missingParts: n, isWrite: cmd.isWrite, split: cmd.Split, parts: make([][]byte, n), isMuted: a.isMuted}
 	if cmd.isWrite {
-		c.stores.addSpread(s.number)
+		c.latestWrites.addForAllHashes(s.replyNumber)
 	}
-	if s.window = min(splitWindow, max(splitBytes*n/(len(cmd.raw)+1), 1)); n <= s.window {
+	if s.windowSize = min(maxSplitWindow, max(maxSplitWindowBytes*n/(len(cmd.raw)+1), 1)); n <= s.windowSize {
 		for i := range n {
 			s.startPart(i)
 		}
 		return
 	}
-	c.wide = &splitCommand{scope: in, conn: c, cmd: cmd.Command, number: s.number, window: s.window}
+	c.windowedSplit = &splitCommand{scope: in, conn: c, cmd: cmd.Command, replyNumber: s.replyNumber, windowSize: s.windowSize}
 	if largebuf.Is(cmd.raw) { // the words are views of it
-		c.wide.words = slices.Clone(cmd.words)
+		c.windowedSplit.words = slices.Clone(cmd.words)
 	} else {
-		c.wide.words = cloneWords(cmd.words)
+		c.windowedSplit.words = cloneWords(cmd.words)
 	}
 	c.exclusiveCommands++
-	c.wide.fillWindow()
+	c.windowedSplit.fillWindow()
 }
 
 func (s *splitCommand) startPart(i int) {
@@ -67,44 +67,44 @@ func (s *splitCommand) startPart(i int) {
 	part := s.words[1+i*step : 1+(i+1)*step]
 	hash := s.layout.HashKey(part[0])
 	if s.cmd.Split == redis.List {
-		c.startGet(&s.scope, s.number, i, hash, part[0])
+		c.startGet(&s.scope, s.replyNumber, i, hash, part[0])
 		return
 	}
 	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
-	c.calls.start(c.prepareCall(&s.scope, s.number, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
+	c.calls.start(c.prepareCall(&s.scope, s.replyNumber, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
 }
 
 func (s *splitCommand) fillWindow() {
 	c := s.conn
-	s.scheduled = false
-	n := len(c.replies.at(s.number).parts)
-	end := s.answered + s.window
-	for s.started < n && (s.started < end || s.failed) {
-		i := s.started
-		if s.started++; s.started == n {
-			c.wide = nil
+	s.fillScheduled = false
+	n := len(c.replies.at(s.replyNumber).parts)
+	end := s.answeredParts + s.windowSize
+	for s.startedParts < n && (s.startedParts < end || s.hasFailedPart) {
+		i := s.startedParts
+		if s.startedParts++; s.startedParts == n {
+			c.windowedSplit = nil
 			c.exclusiveCommands--
 		}
-		if s.failed {
-			c.fillReply(s.number, i, []byte(tryAgainReply))
+		if s.hasFailedPart {
+			c.fillReply(s.replyNumber, i, []byte(tryAgainReply))
 		} else {
 			s.startPart(i)
 		}
 	}
 }
 
-// partAnswered has further parts start in a later turn of the loop. s may be nil.
-func (s *splitCommand) partAnswered(number uint64, text []byte) {
-	if s == nil || s.number != number {
+// recordPartReply has further parts start in a later turn of the loop. s may be nil.
+func (s *splitCommand) recordPartReply(number uint64, text []byte) {
+	if s == nil || s.replyNumber != number {
 		return
 	}
-	s.answered++
-	s.failed = s.failed || text[0] == '-'
+	s.answeredParts++
+	s.hasFailedPart = s.hasFailedPart || text[0] == '-'
 	c := s.conn
-	if !s.scheduled {
-		s.scheduled = true
+	if !s.fillScheduled {
+		s.fillScheduled = true
 		c.host.After(0, func() {
-			if c.wide == s && !c.closed {
+			if c.windowedSplit == s && !c.closed {
 				s.fillWindow()
 			}
 		})

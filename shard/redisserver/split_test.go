@@ -8,7 +8,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-const wideKeys = 2*splitWindow + 10
+const wideKeys = 2*maxSplitWindow + 10
 
 // wide returns a command with wideKeys arguments of a format.
 func wide(name, format string) string {
@@ -42,7 +42,7 @@ func TestWideCommandStopsAtAFailure(t *testing.T) {
 		h.conn.Resume()
 	}
 	h.run(encode("ping"))
-	if got := string(h.out); got != "-ERR the command was executed for some of its keys only: another key got ERR ERR_DISK_INSUFFICIENT\r\n+PONG\r\n" || len(h.sent) != splitWindow {
+	if got := string(h.out); got != "-ERR the command was executed for some of its keys only: another key got ERR ERR_DISK_INSUFFICIENT\r\n+PONG\r\n" || len(h.sent) != maxSplitWindow {
 		t.Errorf("got %q after %d requests", got, len(h.sent))
 	}
 }
@@ -52,7 +52,7 @@ func TestLargePartsOfACommandStartFewAtATime(t *testing.T) {
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
 	h.conn.server.MaxBytes = 8 << 20
-	line, value := "mset", strings.Repeat("v", splitBytes/4-100)
+	line, value := "mset", strings.Repeat("v", maxSplitWindowBytes/4-100)
 	for i := range 20 {
 		line += fmt.Sprint(" k", i, " ", value)
 	}

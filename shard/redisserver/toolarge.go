@@ -13,11 +13,11 @@ import (
 // FramingBytes is the room for keys and framing beside a value of the largest size.
 const FramingBytes = 256 << 10
 
-// requestBytes is more than a request needs besides its commands: their hash key, and the headers.
-const requestBytes = 72 << 10
+// requestOverheadBytes is more than a request needs besides its commands: their hash key, and the headers.
+const requestOverheadBytes = 72 << 10
 
 // MaxCommand returns Server.MaxBytes for servers that accept frames and writes of some sizes.
-func MaxCommand(frame, write int) int { return max(frame-requestBytes, write) }
+func MaxCommand(frame, write int) int { return max(frame-requestOverheadBytes, write) }
 
 const commandTooLarge = "ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write and limits.max_redis_write"
 
@@ -34,7 +34,7 @@ func (c *Conn) skipsTooLarge(err error) bool {
 		return false
 	}
 	if c.transaction != nil {
-		c.transaction.bad = true
+		c.transaction.isAborted = true
 	}
 	c.scripts.abandon()
 	c.replyWithError(commandTooLarge)
@@ -44,12 +44,12 @@ func (c *Conn) skipsTooLarge(err error) bool {
 // hasTooLargeValue reports whether a write has a word above Server.MaxValue. The payload of RESTORE
 // is larger than the value in it.
 func (c *Conn) hasTooLargeValue(cmd *command) bool {
-	most := c.server.MaxValue
-	if most == 0 || len(cmd.raw) <= most || !cmd.isWrite || cmd.Name == "restore" {
+	limit := c.server.MaxValue
+	if limit == 0 || len(cmd.raw) <= limit || !cmd.isWrite || cmd.Name == "restore" {
 		return false
 	}
 	for _, word := range cmd.words {
-		if len(word) > most {
+		if len(word) > limit {
 			return true
 		}
 	}

@@ -16,57 +16,57 @@ import (
 // transaction holds the commands queued since MULTI. Those with keys go to one primary as one
 // request, and the port answers the others when that reply arrives.
 type transaction struct {
-	commands pieces // for the primary
-	count    int
-	hash     []byte          // hash key of all keys; nil: no key yet
-	tags     tagSet          // replaces hash in the spread layout
-	layout   keystore.Layout // of hash
-	write    bool
-	pushes   bool // see redis.Announces
-	consumes bool // see redis.Consumes
-	flushes  bool
-	bad      bool // a command was refused, so EXEC aborts
-	leaves   bool // its latest SELECT names another table
-	scripts  scriptUse
+	commands          chunkedBuffer // for the primary
+	commandCount      int
+	hashKey           []byte          // hash key of all keys; nil: no key yet
+	tags              tagSet          // replaces hash in the spread layout
+	layout            keystore.Layout // of hash
+	hasWrite          bool
+	hasPush           bool // see redis.Announces
+	hasPop            bool // see redis.Consumes
+	hasFlush          bool
+	isAborted         bool // a command was refused, so EXEC aborts
+	selectsOtherTable bool // its latest SELECT names another table
+	scripts           scriptUse
 
-	local []localCommand
-	held  int // bytes of the commands and replies in local
-	most  int // limit of held and commands together
+	localCommands []localCommand
+	localBytes    int // bytes of the commands and replies in local
+	maxBytes      int // limit of held and commands together
 
 	memory *membudget.Claim // of the connection
 }
 
 // localCommand is a command of a transaction that the port answers.
 type localCommand struct {
-	at      int // number of the primary's commands before it
-	respond func(*resp.Writer)
+	position int // number of the primary's commands before it
+	respond  func(*resp.Writer)
 }
 
-// watch is a watched key with the digest of its contents.
-type watch struct {
+// watchedKey is a watched key with the digest of its contents.
+type watchedKey struct {
 	name, digest []byte
 	table        *routes.Table
 }
 
 const transactionTooLong = "ERR the transaction is larger than the server takes, see limits.max_write and limits.max_redis_write"
 
-// maxWatched bounds the memory of a connection's watched keys.
+// maxWatchedBytes bounds the memory of a connection's watched keys.
 const (
-	maxWatched     = 32 << 20
-	tooManyWatched = "ERR the watched keys would need more than 32 MiB"
+	maxWatchedBytes = 32 << 20
+	tooManyWatched  = "ERR the watched keys would need more than 32 MiB"
 )
 
 // Estimated bytes besides the names and arguments.
 const (
 	localCommandBytes = 128
 	wordBytes         = 24
-	watchBytes        = 256
+	watchedKeyBytes   = 256
 )
 
 // makeRoom refuses more bytes unless they fit into the transaction and the server's memory.
 func (t *transaction) makeRoom(bytes int) verdict {
 	switch {
-	case t.commands.bytes+t.held+bytes > t.most:
+	case t.commands.bytes+t.localBytes+bytes > t.maxBytes:
 		return transactionTooLong
 	case !t.memory.Resize(t.memory.Held() + bytes):
 		return redis.NoMemory
@@ -76,7 +76,7 @@ func (t *transaction) makeRoom(bytes int) verdict {
 
 // endTransaction forgets the transaction and the watched keys.
 func (c *Conn) endTransaction() {
-	c.transaction, c.watched = nil, nil
+	c.transaction, c.watchedKeys = nil, nil
 	c.txMemory.Clear()
 }
 
@@ -85,22 +85,22 @@ func multi(c *Conn, _ *command) verdict {
 		c.replyWithError("ERR MULTI calls can not be nested") // unlike a refusal, it does not abort
 		return proceed
 	}
-	c.transaction = &transaction{memory: &c.txMemory, most: c.server.MaxBytes}
+	c.transaction = &transaction{memory: &c.txMemory, maxBytes: c.server.MaxBytes}
 	c.replyEncoded(okReply)
 	return proceed
 }
 
-// place refuses a command that needs another hash key than the earlier ones.
-func (t *transaction) place(cmd *command, layout keystore.Layout) verdict {
-	t.followLayout(layout)
+// placeCommand refuses a command that needs another hash key than the earlier ones.
+func (t *transaction) placeCommand(cmd *command, layout keystore.Layout) verdict {
+	t.adaptToLayout(layout)
 	if layout.Spread {
 		return t.placeSpread(cmd)
 	}
-	if t.hash == nil && cmd.placement.Keys > 0 {
-		t.hash = append([]byte{}, cmd.placement.Hash...)
+	if t.hashKey == nil && cmd.placement.Keys > 0 {
+		t.hashKey = append([]byte{}, cmd.placement.Hash...)
 	}
 	switch {
-	case cmd.placement.Within(t.hash):
+	case cmd.placement.Within(t.hashKey):
 		return proceed
 	case cmd.Route == redis.ToTable:
 		return verdict(redis.NotInTransaction(cmd.words[0]))
@@ -125,10 +125,10 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 		return v
 	}
 	t.commands.add(text)
-	t.count++
-	t.write = t.write || cmd.isWrite
-	t.consumes = t.consumes || cmd.Has(redis.Consumes) || cmd.Has(redis.Blocking)
-	t.pushes = t.pushes || cmd.Has(redis.Announces)
+	t.commandCount++
+	t.hasWrite = t.hasWrite || cmd.isWrite
+	t.hasPop = t.hasPop || cmd.Has(redis.Consumes) || cmd.Has(redis.Blocking)
+	t.hasPush = t.hasPush || cmd.Has(redis.Announces)
 	c.replyEncoded(queuedReply)
 	return proceed
 }
@@ -142,7 +142,7 @@ func queueLocal(c *Conn, cmd *command) verdict {
 	if v := c.transaction.makeRoom(size); v != proceed {
 		return v
 	}
-	c.transaction.held += size
+	c.transaction.localBytes += size
 	respond, words := cmd.handler.respond, cloneWords(cmd.words)
 	c.replyEncoded(c.transaction.addLocal(func(w *resp.Writer) { respond(c, words, w) }))
 	return proceed
@@ -150,100 +150,100 @@ func queueLocal(c *Conn, cmd *command) verdict {
 
 // addLocal queues a function that writes the next reply of EXEC, and returns QUEUED.
 func (t *transaction) addLocal(respond func(*resp.Writer)) []byte {
-	t.local = append(t.local, localCommand{t.count, respond})
+	t.localCommands = append(t.localCommands, localCommand{t.commandCount, respond})
 	return queuedReply
 }
 
-// hold keeps the reply to a command that had to run when it was queued, and returns the reply for
+// deferReply keeps the reply to a command that had to run when it was queued, and returns the reply for
 // now. Outside a transaction t is nil, and that is the reply itself.
-func (t *transaction) hold(reply []byte) []byte {
+func (t *transaction) deferReply(reply []byte) []byte {
 	if t == nil {
 		return reply
 	}
 	if v := t.makeRoom(localCommandBytes + len(reply)); v != proceed {
-		t.bad = true
+		t.isAborted = true
 		return []byte("-" + v + "\r\n")
 	}
-	t.held += localCommandBytes + len(reply)
+	t.localBytes += localCommandBytes + len(reply)
 	return t.addLocal(func(w *resp.Writer) { w.B = append(w.B, reply...) })
 }
 
 func exec(c *Conn, _ *command) verdict {
-	t, watched := c.transaction, c.watched
+	t, watched := c.transaction, c.watchedKeys
 	if t == nil {
 		return "ERR EXEC without MULTI"
 	}
 	var tags *tagSet
-	t.followLayout(c.db.layout)
+	t.adaptToLayout(c.db.layout)
 	switch {
 	case c.db.layout.Spread:
-		if tags = t.tagsWith(watched); c.turnOf(tags, t.write, true) != startsNow {
+		if tags = t.tagsWith(watched); c.startConditionOf(tags, t.hasWrite, true) != startNow {
 			return postpone
 		}
-		t.hash = tags.first
-		if t.write {
-			c.guardNext()
+		t.hashKey = tags.firstHashKey
+		if t.hasWrite {
+			c.advanceDeletionBarrier()
 		}
-	case t.hash != nil:
+	case t.hashKey != nil:
 	case len(watched) > 0:
-		t.hash = c.db.layout.HashKey(watched[0].name)
+		t.hashKey = c.db.layout.HashKey(watched[0].name)
 	default:
-		t.hash = c.db.layout.HashKey(nil)
+		t.hashKey = c.db.layout.HashKey(nil)
 	}
-	h := proto.KeyHash(t.hash)
-	if c.watching > 0 || c.calls.hasActiveRead(h) || !t.write && c.calls.readMustWait(h) ||
-		t.pushes && c.stores.unanswered(h, &c.replies) {
+	h := proto.KeyHash(t.hashKey)
+	if c.pendingWatches > 0 || c.calls.hasActiveRead(h) || !t.hasWrite && c.calls.readMustWait(h) ||
+		t.hasPush && c.latestWrites.hasUnansweredElsewhere(h, &c.replies) {
 		return postpone
 	}
-	misplaced := c.checkWatched(t)
+	misplaced := c.checkWatchedKeys(t)
 	if misplaced != proceed && c.confirmRefusal(misplaced) == postpone {
 		return postpone
 	}
-	var commands pieces
+	var commands chunkedBuffer
 	for _, w := range watched {
 		commands.add(resp.AppendCommand(nil, []byte(redis.Watched), w.name, w.digest))
 	}
-	commands.list, commands.bytes = append(commands.list, t.commands.list...), commands.bytes+t.commands.bytes
-	req := proto.RedisRequest{Together: true, CrossTag: tags != nil && tags.several}
-	if !t.bad && commands.bytes <= t.most {
+	commands.chunks, commands.bytes = append(commands.chunks, t.commands.chunks...), commands.bytes+t.commands.bytes
+	req := proto.RedisRequest{Together: true, CrossTag: tags != nil && tags.hasSeveral}
+	if !t.isAborted && commands.bytes <= t.maxBytes {
 		var ready bool
-		if req.Commands, ready = c.largeCommands.staging.join(c, t.hash, commands); !ready {
+		if req.Commands, ready = c.largeCommands.staging.join(c, t.hashKey, commands); !ready {
 			return postpone
 		}
 	}
 	c.endTransaction()
 	switch {
-	case t.bad:
+	case t.isAborted:
 		return "EXECABORT Transaction discarded because of previous errors."
-	case t.count == 0 && len(watched) == 0:
-		c.replyEncoded(c.withLocal(t, nil))
+	case t.commandCount == 0 && len(watched) == 0:
+		c.replyEncoded(c.buildExecReply(t, nil))
 		return proceed
 	case misplaced != proceed:
 		return misplaced
-	case commands.bytes > t.most:
+	case commands.bytes > t.maxBytes:
 		return transactionTooLong
 	}
-	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, t.write, t.hash, &req)
+	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, t.hasWrite, t.hashKey, &req)
 	if req.CrossTag {
-		c.calls.cross(call, tags)
-	} else if t.write {
-		c.stores.add(call.Hash, call.replyNumber)
+		c.calls.markCrossTag(call, tags)
+	} else if t.hasWrite {
+		c.latestWrites.add(call.Hash, call.replyNumber)
 	}
-	if len(t.local) == 0 && !t.flushes {
+	if len(t.localCommands) == 0 && !t.hasFlush {
 		t.scripts.start(c, call, false)
 		return proceed
 	}
-	if t.flushes {
+	if t.hasFlush {
 		auditFlush(c, c.db.table, "started")
 	}
 	// Local commands may read or change the connection's state, so no later command may have begun.
 	call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
 		head, replies, _ := resp.Cut(text)
 		outcome := cmp.Or(string(head.Text), "aborted")
-		if head.Kind == '*' && head.Len == t.count {
-			text, outcome = c.withLocal(t, replies), "ok"
+		if head.Kind == '*' && head.Len == t.commandCount {
+			text, outcome = c.buildExecReply(t, replies), "ok"
 		}
-		if t.flushes {
+		if t.hasFlush {
 			auditFlush(c, call.table, outcome)
 		}
 		return text, true
@@ -252,28 +252,28 @@ func exec(c *Conn, _ *command) verdict {
 	return proceed
 }
 
-// checkWatched refuses a transaction whose request cannot cover the watched keys.
-func (c *Conn) checkWatched(t *transaction) verdict {
+// checkWatchedKeys refuses a transaction whose request cannot cover the watched keys.
+func (c *Conn) checkWatchedKeys(t *transaction) verdict {
 	layout := c.db.layout
-	for _, w := range c.watched {
+	for _, w := range c.watchedKeys {
 		if layout.Spread && w.table != c.db.table {
 			return "ERR the watched keys are in another database than the transaction"
-		} else if !layout.Spread && !bytes.Equal(layout.HashKey(w.name), t.hash) || w.table != c.db.table {
+		} else if !layout.Spread && !bytes.Equal(layout.HashKey(w.name), t.hashKey) || w.table != c.db.table {
 			return "CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint
 		}
 	}
 	return proceed
 }
 
-// withLocal runs the local commands, and returns the reply to EXEC for the primary's replies.
+// buildExecReply runs the local commands, and returns the reply to EXEC for the primary's replies.
 // The transaction has been executed, so only the long reply of a local command can be left out for
 // lack of memory, and an error then takes its place in the list.
-func (c *Conn) withLocal(t *transaction, replies []byte) []byte {
+func (c *Conn) buildExecReply(t *transaction, replies []byte) []byte {
 	w := resp.Writer{V3: c.v3}
-	w.Array(t.count + len(t.local))
-	local := t.local
-	for i := 0; i <= t.count; i++ {
-		for ; len(local) > 0 && local[0].at == i; local = local[1:] {
+	w.Array(t.commandCount + len(t.localCommands))
+	local := t.localCommands
+	for i := 0; i <= t.commandCount; i++ {
+		for ; len(local) > 0 && local[0].position == i; local = local[1:] {
 			start := len(w.B)
 			w.Limit(&c.room, membudget.Tiny)
 			local[0].respond(&w)
@@ -303,23 +303,23 @@ func watchKeys(c *Conn, cmd *command) verdict {
 	}
 	names, size := cmd.words[1:], c.txMemory.Held()
 	for _, name := range names {
-		size += watchBytes + len(name)
+		size += watchedKeyBytes + len(name)
 	}
 	switch {
-	case size > maxWatched:
+	case size > maxWatchedBytes:
 		return tooManyWatched
 	case !c.txMemory.Resize(size):
 		return redis.NoMemory
 	}
 	number := c.replies.add(pendingReply{missingParts: len(names), split: redis.All, parts: make([][]byte, len(names))})
 	for i, name := range names {
-		w := &watch{name: append([]byte{}, name...), table: c.db.table}
-		c.watched = append(c.watched, w)
-		c.watching++
+		w := &watchedKey{name: append([]byte{}, name...), table: c.db.table}
+		c.watchedKeys = append(c.watchedKeys, w)
+		c.pendingWatches++
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.Watched), name)}
 		call := c.prepareCall(&c.db.scope, number, i, false, c.db.layout.HashKey(name), &req)
 		call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
-			c.watching--
+			c.pendingWatches--
 			if text[0] != '$' {
 				return text, true // and EXEC will find that the key has changed
 			}
@@ -333,7 +333,7 @@ func watchKeys(c *Conn, cmd *command) verdict {
 }
 
 func unwatch(c *Conn, _ *command) verdict {
-	if c.watching > 0 {
+	if c.pendingWatches > 0 {
 		return postpone
 	}
 	c.endTransaction() // within MULTI it is only queued

@@ -63,7 +63,7 @@ func (i inspected) Unblock(withError bool) bool {
 	if b == nil {
 		return false
 	}
-	b.timeout, b.interrupted = time.Nanosecond, withError
+	b.timeout, b.unblockWithError = time.Nanosecond, withError
 	i.conn.host.Soon()
 	return true
 }

@@ -107,7 +107,7 @@ func TestSlowPipelineIsNotFailed(t *testing.T) {
 
 func TestSlowPartsOfACommandAreNotFailed(t *testing.T) {
 	t.Parallel()
-	for _, keys := range []int{splitWindow / 2, 2 * splitWindow} {
+	for _, keys := range []int{maxSplitWindow / 2, 2 * maxSplitWindow} {
 		h := newQueueHost(t, 20*time.Millisecond)
 		command := []byte("del")
 		for i := range keys {

@@ -22,47 +22,47 @@ const (
 
 // writeQueue holds the writes that wait for all earlier commands of their connection.
 type writeQueue struct {
-	list  []queuedWrite
-	bytes int
-	// singly is the number of first writes that are sent one by one.
-	singly int
-	sent   bool // the writes before those in list are in flight
+	writes []queuedWrite
+	bytes  int
+	// unbatched is the number of first writes that are sent one by one.
+	unbatched     int
+	batchIsActive bool // the writes before those in list are in flight
 }
 
 type queuedWrite struct {
 	scope
-	answer uint64
-	text   []byte
-	first  []byte   // see tagSet
-	hashes []uint64 // counted in callList.crossTagUses
-	// several says that it has several hash keys by itself.
-	several bool
+	replyNumber  uint64
+	text         []byte
+	firstHashKey []byte   // see tagSet
+	hashes       []uint64 // counted in callList.crossTagUses
+	// isCrossTag says that it has several hash keys by itself.
+	isCrossTag bool
 }
 
-// admits reports whether a write can be queued. One with a handler needs more than its reply.
-func (q *writeQueue) admits(cmd *command) bool {
+// accepts reports whether a write can be queued. One with a handler needs more than its reply.
+func (q *writeQueue) accepts(cmd *command) bool {
 	size := 0
 	for _, word := range cmd.words {
 		size += wordBytes + len(word)
 	}
-	return cmd.handler.run == nil && len(q.list) < maxQueuedWrites && q.bytes+size <= maxQueuedBytes
+	return cmd.handler.run == nil && len(q.writes) < maxQueuedWrites && q.bytes+size <= maxQueuedBytes
 }
 
-// enqueue queues the command whose hash keys are in Conn.tags.
-func (c *Conn) enqueue(cmd *command) {
-	q := &c.queue
+// enqueueWrite queues the command whose hash keys are in Conn.currentTags.
+func (c *Conn) enqueueWrite(cmd *command) {
+	q := &c.writeQueue
 	w := queuedWrite{
-		scope: c.db.scope, answer: c.replies.reserve(), text: bytes.Clone(cmd.encoded()),
-		first: bytes.Clone(c.tags.first), hashes: slices.Clone(c.tags.hashes), several: c.tags.several,
+		scope: c.db.scope, replyNumber: c.replies.reserve(), text: bytes.Clone(cmd.encoded()),
+		firstHashKey: bytes.Clone(c.currentTags.firstHashKey), hashes: slices.Clone(c.currentTags.hashes), isCrossTag: c.currentTags.hasSeveral,
 	}
-	c.stores.addSpread(w.answer)
+	c.latestWrites.addForAllHashes(w.replyNumber)
 	c.calls.crossTagUses.count(w.hashes, true, 1)
-	c.countQueued(len(w.text))
-	q.list = append(q.list, w)
+	c.countQueuedWriteBytes(len(w.text))
+	q.writes = append(q.writes, w)
 }
 
-func (c *Conn) countQueued(bytes int) {
-	c.queue.bytes += bytes
+func (c *Conn) countQueuedWriteBytes(bytes int) {
+	c.writeQueue.bytes += bytes
 	if bytes > 0 {
 		c.calls.memory.Force(bytes)
 	} else {
@@ -70,45 +70,45 @@ func (c *Conn) countQueued(bytes int) {
 	}
 }
 
-// queueIsDue reports whether all commands before the queued writes are answered.
-func (c *Conn) queueIsDue() bool {
-	q := &c.queue
-	return len(q.list) > 0 && !q.sent && !c.closed && q.list[0].answer == c.replies.headNumber
+// writeQueueIsDue reports whether all commands before the queued writes are answered.
+func (c *Conn) writeQueueIsDue() bool {
+	q := &c.writeQueue
+	return len(q.writes) > 0 && !q.batchIsActive && !c.closed && q.writes[0].replyNumber == c.replies.headNumber
 }
 
-// sendQueue starts the call of the queued writes if it is their turn.
-func (c *Conn) sendQueue() {
-	if !c.queueIsDue() {
+// sendQueuedWrites starts the call of the queued writes if it is their turn.
+func (c *Conn) sendQueuedWrites() {
+	if !c.writeQueueIsDue() {
 		return
 	}
-	q, n := &c.queue, 1
-	for q.singly == 0 && n < len(q.list) && q.list[n].scope == q.list[0].scope {
+	q, n := &c.writeQueue, 1
+	for q.unbatched == 0 && n < len(q.writes) && q.writes[n].scope == q.writes[0].scope {
 		n++
 	}
-	q.singly = max(q.singly-1, 0)
-	batch := q.list[:n:n]
-	q.list, q.sent = q.list[n:], true
-	req, home := proto.RedisRequest{Together: n > 1}, batch[0].first
+	q.unbatched = max(q.unbatched-1, 0)
+	batch := q.writes[:n:n]
+	q.writes, q.batchIsActive = q.writes[n:], true
+	req, home := proto.RedisRequest{Together: n > 1}, batch[0].firstHashKey
 	for _, w := range batch {
 		req.Commands = append(req.Commands, w.text...)
-		req.CrossTag = req.CrossTag || w.several || !bytes.Equal(w.first, home)
+		req.CrossTag = req.CrossTag || w.isCrossTag || !bytes.Equal(w.firstHashKey, home)
 	}
-	c.countQueued(-len(req.Commands))
-	call := c.prepareCall(&batch[0].scope, batch[0].answer, 0, true, home, &req)
+	c.countQueuedWriteBytes(-len(req.Commands))
+	call := c.prepareCall(&batch[0].scope, batch[0].replyNumber, 0, true, home, &req)
 	if req.CrossTag {
-		call.crossTag = &crossing{write: true}
+		call.crossTag = &crossTagRequest{isWrite: true}
 		c.replies.at(call.replyNumber).markCrossTagWrite()
 	}
 	call.convertReply = func(call *Call, text []byte) ([]byte, bool) {
-		q.sent = false
+		q.batchIsActive = false
 		if n == 1 || failsEveryWrite(text) || text[0] != '-' {
 			return c.answerBatch(batch, text), true
 		}
 		for i := 0; plantedbug.Is(ResendToSelectedTable) && i < n; i++ {
 			batch[i].scope = c.db.scope
 		}
-		c.countQueued(len(req.Commands))
-		q.list, q.singly, call.isSuperseded = append(batch, q.list...), n, true
+		c.countQueuedWriteBytes(len(req.Commands))
+		q.writes, q.unbatched, call.isSuperseded = append(batch, q.writes...), n, true
 		c.host.Soon()
 		return nil, true
 	}
@@ -129,7 +129,7 @@ func (c *Conn) answerBatch(batch []queuedWrite, text []byte) (first []byte) {
 		if i == 0 {
 			first = reply
 		} else {
-			c.fillReply(w.answer, 0, reply)
+			c.fillReply(w.replyNumber, 0, reply)
 		}
 	}
 	return first
