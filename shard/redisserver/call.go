@@ -31,7 +31,7 @@ type Call struct {
 	isOvertaken    bool   // a later write to its key was executed
 	isExclusive    bool   // the connection processes no other command until it ends
 	isFollowUp     bool   // the request depends on the reply to an earlier one
-	isSuspended    bool   // its turn continues it later; see dialogue.suspend
+	isSuspended    bool   // its turn continues it later; see scriptCall.suspend
 	// isSuperseded says that other calls continue its command, so its end does not answer that.
 	isSuperseded     bool
 	retry            retryState
@@ -500,7 +500,7 @@ func (c *Conn) prepareCall(in *scope, number uint64, part int, write bool, hash 
 
 // encodeRequest completes a request for the scope of its command, and appends it to args.
 func (c *Conn) encodeRequest(in *scope, args, hash []byte, req *proto.RedisRequest) []byte {
-	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.cache.identity(in)
+	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.tracking.identity(in)
 	if staged := c.largeCommands.staging.encode(req); staged != nil {
 		return staged
 	}

@@ -22,63 +22,63 @@ import (
 type clientState struct {
 	conn                       *Conn // only its own loop may use it
 	id                         int64
-	address, local             string
+	address, localAddress      string
 	name, user                 string
 	libName, libVersion        string
-	command                    string // the latest one
-	opened, active             time.Duration
-	commands                   uint64
+	lastCommandName            string // the latest one
+	openedAt, lastActiveAt     time.Duration
+	commandCount               uint64
 	db                         int
-	queued                     int // commands since MULTI; -1 outside a transaction
+	queuedCommands             int // commands since MULTI; -1 outside a transaction
 	channels, patterns, shards int // subscriptions
-	v3, blocked, monitor       bool
-	tracking                   string // flags
-	redirection                int64  // see CLIENT GETREDIR
+	v3, isBlocked, isMonitor   bool
+	trackingFlags              string // flags
+	redirectionID              int64  // see CLIENT GETREDIR
 }
 
-// published is the latest state of a connection.
-type published struct {
+// publishedState is the latest state of a connection.
+type publishedState struct {
 	mu    sync.Mutex
 	state clientState
 }
 
-// clients lists the connections of a server. It is safe for concurrent use, and the zero value is
+// clientRegistry lists the connections of a server. It is safe for concurrent use, and the zero value is
 // ready.
-type clients struct {
-	mu       sync.Mutex
-	open     map[*published]struct{}
-	accepted uint64
-	commands uint64 // of closed connections
+type clientRegistry struct {
+	mu             sync.Mutex
+	open           map[*publishedState]struct{}
+	accepted       uint64
+	closedCommands uint64 // of closed connections
 }
 
 var processStart = time.Now()
 
-func (l *clients) add(p *published) {
+func (l *clientRegistry) add(p *publishedState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open == nil {
-		l.open = map[*published]struct{}{}
+		l.open = map[*publishedState]struct{}{}
 	}
 	l.open[p] = struct{}{}
 	l.accepted++
 }
 
-func (l *clients) remove(p *published, commands uint64) {
+func (l *clientRegistry) remove(p *publishedState, commands uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.open, p)
-	l.commands += commands
+	l.closedCommands += commands
 }
 
 // each visits the open connections, and returns the server's totals since its start.
-func (l *clients) each(visit func(*clientState)) (accepted, commands uint64) {
+func (l *clientRegistry) each(visit func(*clientState)) (accepted, commands uint64) {
 	l.mu.Lock()
 	open := slices.Collect(maps.Keys(l.open))
-	accepted, commands = l.accepted, l.commands
+	accepted, commands = l.accepted, l.closedCommands
 	l.mu.Unlock()
 	for _, p := range open {
 		p.mu.Lock()
-		commands += p.state.commands
+		commands += p.state.commandCount
 		visit(&p.state)
 		p.mu.Unlock()
 	}
@@ -97,45 +97,45 @@ func (c *Conn) publishState() {
 	defer c.published.mu.Unlock()
 	s := &c.published.state
 	s.name, s.user, s.libName, s.libVersion = c.name, user, c.lib.name, c.lib.version
-	s.channels, s.patterns, s.shards = c.subscribed.counts()
-	s.command, s.commands, s.active = c.lastCommandName, c.commandCount, now
-	s.db, s.queued, s.v3, s.blocked = c.db.number, queued, c.v3, c.blocked != nil
-	s.monitor = c.monitor != nil
-	s.tracking, s.redirection = c.cache.flags(), c.cache.redirectionID()
+	s.channels, s.patterns, s.shards = c.subscriber.counts()
+	s.lastCommandName, s.commandCount, s.lastActiveAt = c.lastCommandName, c.commandCount, now
+	s.db, s.queuedCommands, s.v3, s.isBlocked = c.db.number, queued, c.v3, c.blocked != nil
+	s.isMonitor = c.monitor != nil
+	s.trackingFlags, s.redirectionID = c.tracking.flags(), c.tracking.redirectionID()
 }
 
-func (s *clientState) subscribed() bool { return s.channels+s.patterns+s.shards > 0 }
+func (s *clientState) isSubscribed() bool { return s.channels+s.patterns+s.shards > 0 }
 
-// describe writes a line of CLIENT LIST, on the connection's loop. Client libraries require all
+// writeListLine writes a line of CLIENT LIST, on the connection's loop. Client libraries require all
 // fields about Redis' buffers.
-func (s *clientState) describe(text *strings.Builder, now time.Duration) {
+func (s *clientState) writeListLine(text *strings.Builder, now time.Duration) {
 	flags, version := "N", 2
 	switch {
-	case s.monitor:
+	case s.isMonitor:
 		flags = "O"
-	case s.blocked:
+	case s.isBlocked:
 		flags = "b"
-	case s.subscribed():
+	case s.isSubscribed():
 		flags = "P"
-	case s.queued >= 0:
+	case s.queuedCommands >= 0:
 		flags = "x"
 	}
-	if s.tracking != "" {
-		flags = strings.TrimPrefix(flags, "N") + s.tracking
+	if s.trackingFlags != "" {
+		flags = strings.TrimPrefix(flags, "N") + s.trackingFlags
 	}
 	if s.v3 {
 		version = 3
 	}
 	held := func(k membudget.Kind) int64 { return s.conn.owner.Held(uint8(k)) }
 	replies := int64(s.conn.host.ReplyBytes())
-	unread := replies + int64(s.conn.subscribed.outboxBytes())
+	unread := replies + int64(s.conn.subscriber.outboxBytes())
 	fmt.Fprintf(text, "id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d qbuf=%d qbuf-free=0 argv-mem=%d multi-mem=%d obl=0 oll=0 omem=%d tot-mem=%d cmd=%s user=%s redir=%d resp=%d "+
 		"lib-name=%s lib-ver=%s\n",
-		s.id, s.address, s.local, s.name, (now-s.opened)/time.Second, max(now-s.active, 0)/time.Second, flags,
-		s.db, s.channels, s.patterns, s.shards, s.queued,
+		s.id, s.address, s.localAddress, s.name, (now-s.openedAt)/time.Second, max(now-s.lastActiveAt, 0)/time.Second, flags,
+		s.db, s.channels, s.patterns, s.shards, s.queuedCommands,
 		held(membudget.Input), held(membudget.Requests), s.conn.txMemory.Held(), unread, s.conn.owner.Total()+replies,
-		cmp.Or(s.command, "NULL"), cmp.Or(s.user, defaultUser), s.redirection, version, s.libName, s.libVersion)
+		cmp.Or(s.lastCommandName, "NULL"), cmp.Or(s.user, defaultUser), s.redirectionID, version, s.libName, s.libVersion)
 }
 
 // defaultUser is the name that Redis clients know for a connection without a login.
@@ -143,28 +143,28 @@ const defaultUser = "default"
 
 func (c *Conn) userName() string { return cmp.Or(c.host.User(), defaultUser) }
 
-// inspected implements inspect.Client. It runs on the loop that writes the published state, and so
+// inspectedConn implements inspect.Client. It runs on the loop that writes the published state, and so
 // needs no lock.
-type inspected struct{ conn *Conn }
+type inspectedConn struct{ conn *Conn }
 
-func (i inspected) State() inspect.ClientState {
+func (i inspectedConn) State() inspect.ClientState {
 	s := &i.conn.published.state
 	return inspect.ClientState{
-		Address: s.address, LocalAddress: s.local, User: s.user, Opened: processStart.Add(s.opened),
-		Subscribed: s.subscribed(), Blocked: s.blocked, Tracking: i.conn.cache.on(),
+		Address: s.address, LocalAddress: s.localAddress, User: s.user, Opened: processStart.Add(s.openedAt),
+		Subscribed: s.isSubscribed(), Blocked: s.isBlocked, Tracking: i.conn.tracking.isOn(),
 	}
 }
 
-func (i inspected) Describe() string {
+func (i inspectedConn) Describe() string {
 	var text strings.Builder
-	i.conn.published.state.describe(&text, time.Since(processStart))
+	i.conn.published.state.writeListLine(&text, time.Since(processStart))
 	return text.String()
 }
 
-func (i inspected) Kill() { i.conn.subscriber().disconnect(errKilled) }
+func (i inspectedConn) Kill() { i.conn.ensureSubscriber().disconnect(errKilled) }
 
-// startClient runs or queues CLIENT.
-func startClient(c *Conn, cmd *command) verdict {
+// runClient runs or queues CLIENT.
+func runClient(c *Conn, cmd *command) verdict {
 	switch {
 	case isSubcommand(cmd.words, "list"):
 		return listClients(c, cmd)
@@ -174,7 +174,7 @@ func startClient(c *Conn, cmd *command) verdict {
 		return unblockClient(c, cmd)
 	case isSubcommand(cmd.words, "reply"):
 		return setReplyMode(c, cmd)
-	case aboutTracking(cmd.words) && !cmd.inTransaction:
+	case isTrackingSubcommand(cmd.words) && !cmd.inTransaction:
 		return runTracking(c, cmd)
 	}
 	return respondNow(c, cmd)
@@ -182,14 +182,14 @@ func startClient(c *Conn, cmd *command) verdict {
 
 // listClients answers CLIENT LIST with the connections that match and that the caller may see.
 func listClients(c *Conn, cmd *command) verdict {
-	filter, problem := clientFilter(cmd.words[2:])
+	filter, problem := parseClientFilter(cmd.words[2:])
 	if problem != proceed {
 		var w resp.Writer // as in Redis, it does not abort a transaction
 		w.Error(string(problem))
 		c.replyEncoded(c.transaction.deferReply(w.B))
 		return proceed
 	}
-	if c.inquiryWaits(cmd) {
+	if c.inquiryMustWait(cmd) {
 		return postpone
 	}
 	user := c.host.User()
@@ -199,7 +199,7 @@ func listClients(c *Conn, cmd *command) verdict {
 	in := c.newInquiry(c.seesAllServers())
 	in.ask(&inspect.Query{Clients: &filter}, func(reports []inspect.Report) {
 		var text strings.Builder
-		for _, client := range listed(reports) {
+		for _, client := range sortedClients(reports) {
 			text.WriteString(client.Line)
 		}
 		in.reply(func(w *resp.Writer) { w.Verbatim(text.String()) })
@@ -207,8 +207,8 @@ func listClients(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// listed returns the clients of reports, ordered by ID.
-func listed(reports []inspect.Report) (all []inspect.ListedClient) {
+// sortedClients returns the clients of reports, ordered by ID.
+func sortedClients(reports []inspect.Report) (all []inspect.ListedClient) {
 	for i := range reports {
 		all = append(all, reports[i].Clients...)
 	}
@@ -216,12 +216,12 @@ func listed(reports []inspect.Report) (all []inspect.ListedClient) {
 	return all
 }
 
-// clientFilter parses the options of CLIENT LIST.
-func clientFilter(options [][]byte) (f inspect.ClientFilter, problem verdict) {
+// parseClientFilter parses the options of CLIENT LIST.
+func parseClientFilter(options [][]byte) (f inspect.ClientFilter, problem verdict) {
 	switch {
 	case len(options) == 0:
 	case len(options) == 2 && strings.EqualFold(string(options[0]), "type"):
-		f.Type, problem = clientType(string(options[1]))
+		f.Type, problem = parseClientType(string(options[1]))
 	case len(options) > 1+maxListedIDs:
 		problem = verdict("ERR CLIENT LIST takes at most " + strconv.Itoa(maxListedIDs) + " IDs")
 	case len(options) >= 2 && strings.EqualFold(string(options[0]), "id"):
@@ -243,7 +243,7 @@ func clientFilter(options [][]byte) (f inspect.ClientFilter, problem verdict) {
 // maxListedIDs bounds the work that CLIENT LIST causes on every loop.
 const maxListedIDs = 100_000
 
-func clientType(word string) (string, verdict) {
+func parseClientType(word string) (string, verdict) {
 	if kind := strings.ToLower(word); slices.Contains([]string{"normal", "pubsub", "master", "replica", "slave"}, kind) {
 		return kind, proceed
 	}

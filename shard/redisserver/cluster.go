@@ -118,42 +118,42 @@ func (s *Server) announcedOwner(directory *sentinel.Directory, m *route.Map, par
 	return cmp.Or(s.memberAt(directory, primary), directory.Live[0])
 }
 
-// share is a server with its slot ranges, each as first and last slot.
-type share struct {
+// slotOwner is a server with its slot ranges, each as first and last slot.
+type slotOwner struct {
 	Node
-	runs     [][2]int
+	ranges   [][2]int
 	replicas []Node
 }
 
 // nodes returns the owner, followed by its replicas.
-func (s *share) nodes() []Node { return append([]Node{s.Node}, s.replicas...) }
+func (s *slotOwner) nodes() []Node { return append([]Node{s.Node}, s.replicas...) }
 
-func (d *database) slotOwners() (all []share) {
+func (d *database) slotOwners() (all []slotOwner) {
 	m, directory := d.table.View().Map, d.server.Directory.Load()
 	if m == nil || !m.RedisSlots {
 		var nodes []Node
 		for _, member := range directory.Live {
 			nodes = append(nodes, nodeOf(member, false))
 		}
-		return []share{{Node: nodes[0], runs: [][2]int{{0, keystore.Slots - 1}}, replicas: nodes[1:]}}
+		return []slotOwner{{Node: nodes[0], ranges: [][2]int{{0, keystore.Slots - 1}}, replicas: nodes[1:]}}
 	}
 	owners := make([]*sentinel.Member, len(m.Entries))
 	for part := range owners {
 		owners[part] = d.server.announcedOwner(directory, m, int32(part))
 	}
-	all = []share{{Node: nodeOf(directory.Self, true)}}
+	all = []slotOwner{{Node: nodeOf(directory.Self, true)}}
 	at := map[*sentinel.Member]int{directory.Self: 0}
 	for slot := range keystore.Slots {
 		owner := owners[m.Partition(keystore.SlotHash(slot))]
 		i, met := at[owner]
 		if !met {
 			i, at[owner] = len(all), len(all)
-			all = append(all, share{Node: nodeOf(owner, true)})
+			all = append(all, slotOwner{Node: nodeOf(owner, true)})
 		}
-		if runs := all[i].runs; len(runs) > 0 && runs[len(runs)-1][1] == slot-1 {
+		if runs := all[i].ranges; len(runs) > 0 && runs[len(runs)-1][1] == slot-1 {
 			runs[len(runs)-1][1] = slot
 		} else {
-			all[i].runs = append(runs, [2]int{slot, slot})
+			all[i].ranges = append(runs, [2]int{slot, slot})
 		}
 	}
 	return all
@@ -162,16 +162,16 @@ func (d *database) slotOwners() (all []share) {
 // selfID returns this server's ID in the announced topology.
 func (d *database) selfID() string { return nodeOf(d.server.Directory.Load().Self, d.layout.BySlot).ID }
 
-func cluster(c *Conn, words [][]byte, w *resp.Writer) {
+func respondCluster(c *Conn, words [][]byte, w *resp.Writer) {
 	switch sub := strings.ToUpper(string(words[1])); {
 	case c.db.isStandalone():
 		w.Error("ERR This instance has cluster support disabled")
 	case sub == "SLOTS":
-		tellSlots(c.db.slotOwners(), w)
+		writeClusterSlots(c.db.slotOwners(), w)
 	case sub == "SHARDS":
-		tellShards(c.db.slotOwners(), w)
+		writeClusterShards(c.db.slotOwners(), w)
 	case sub == "NODES":
-		tellNodes(c.db.slotOwners(), c.db.selfID(), w)
+		writeClusterNodes(c.db.slotOwners(), c.db.selfID(), w)
 	case sub == "INFO":
 		shares := c.db.slotOwners()
 		size, known := strconv.Itoa(len(shares)), strconv.Itoa(len(shares)+len(shares[0].replicas))
@@ -186,14 +186,14 @@ func cluster(c *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-func tellSlots(shares []share, w *resp.Writer) {
+func writeClusterSlots(shares []slotOwner, w *resp.Writer) {
 	type run struct {
 		slots [2]int
-		of    *share
+		of    *slotOwner
 	}
 	var runs []run
 	for i := range shares {
-		for _, r := range shares[i].runs {
+		for _, r := range shares[i].ranges {
 			runs = append(runs, run{r, &shares[i]})
 		}
 	}
@@ -213,10 +213,10 @@ func tellSlots(shares []share, w *resp.Writer) {
 	}
 }
 
-func tellNodes(shares []share, self string, w *resp.Writer) {
+func writeClusterNodes(shares []slotOwner, self string, w *resp.Writer) {
 	var text strings.Builder
 	for i, s := range shares {
-		role, runs := "master -", s.runs
+		role, runs := "master -", s.ranges
 		for _, n := range s.nodes() {
 			if n.ID == self {
 				role = "myself," + role
@@ -233,13 +233,13 @@ func tellNodes(shares []share, self string, w *resp.Writer) {
 	w.Verbatim(text.String())
 }
 
-func tellShards(shares []share, w *resp.Writer) {
+func writeClusterShards(shares []slotOwner, w *resp.Writer) {
 	w.Array(len(shares))
 	for _, s := range shares {
 		w.Map(2)
 		w.Text("slots")
-		w.Array(2 * len(s.runs))
-		for _, r := range s.runs {
+		w.Array(2 * len(s.ranges))
+		for _, r := range s.ranges {
 			w.Int(int64(r[0]))
 			w.Int(int64(r[1]))
 		}

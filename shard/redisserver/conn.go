@@ -106,7 +106,7 @@ type Server struct {
 
 	keyCursors, elementCursors keystore.Cursors
 	keyCounts                  keyCounts
-	clients                    clients
+	clients                    clientRegistry
 	scriptCache                scriptCache
 	syncModes                  syncModes
 }
@@ -157,17 +157,17 @@ type Conn struct {
 	windowedSplit  *splitCommand   // the split command with parts that have yet to start, if any
 	blocked        *blockedCommand // the command that waits for a key, if any
 	blockedTimerAt int64           // when the timer for blocked fires; 0: none is set
-	subscribed     *subscriber     // nil before the first subscription command
+	subscriber     *subscriber     // nil before the first subscription command
 	monitor        *monitor        // nil unless it has sent MONITOR
-	cache          *cache          // nil until CLIENT TRACKING concerns the connection
+	tracking       *trackingState  // nil until CLIENT TRACKING concerns the connection
 	scripts        scriptFinder
-	points         points
+	geo            geoExecutor
 
 	lastSentinelView *sentinel.View // the view behind the latest reply to SENTINEL, if any
 	onSentinelPort   bool           // the connection is one of the Sentinel listener
 
 	stats           statsRecorder
-	published       published
+	published       publishedState
 	commandCount    uint64 // executed so far
 	lastCommandName string // name of the latest command
 }
@@ -179,30 +179,30 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c.room.Reservation = h.Reservation()
 	c.calls = callList{conn: c, rand: route.Rand(seed), window: window{limit: initialWindow}}
 	c.calls.memory = s.Memory.Account(membudget.Requests, c.owner)
-	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scriptCache, in: &c.db.scope}, points{conn: c}
+	c.scripts, c.geo = scriptFinder{conn: c, cache: &s.scriptCache, scope: &c.db.scope}, geoExecutor{conn: c}
 	c.txMemory = s.Memory.Claim(membudget.Transactions, c.owner)
 	c.largeCommands = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests, c.owner)}
-	s.scriptCache.use(s.Memory)
+	s.scriptCache.setBudget(s.Memory)
 	c.db.switchTo(0, s.Tables[0])
 	c.updateMemoryOwner()
 	now := time.Since(processStart)
-	c.published.state = clientState{conn: c, id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1, redirection: -1}
+	c.published.state = clientState{conn: c, id: id, address: h.Address(), localAddress: h.LocalAddress(), openedAt: now, lastActiveAt: now, queuedCommands: -1, redirectionID: -1}
 	s.clients.add(&c.published)
-	c.stats.Open(id, inspected{c})
+	c.stats.Open(id, inspectedConn{c})
 	return c
 }
 
 // Closed is called when the connection has ended. The outcome of its writes in flight is unknown.
 func (c *Conn) Closed() {
 	c.closed, c.inputPaused = true, false
-	c.points.stop()
+	c.geo.stop()
 	c.calls.close()
 	c.largeCommands.clear()
 	c.room.Release()
 	c.blocked.close()
 	c.txMemory.Clear()
-	c.subscribed.clear()
-	c.cache.close()
+	c.subscriber.clear()
+	c.tracking.close()
 	c.server.clients.remove(&c.published, c.commandCount)
 	c.stats.Close(c.id)
 }
@@ -211,7 +211,7 @@ func (c *Conn) Closed() {
 func (c *Conn) Resume() {
 	c.calls.resume()
 	c.sendQueuedWrites()
-	c.points.resume()
+	c.geo.resume()
 	c.blocked.advance()
 }
 
@@ -292,7 +292,7 @@ func (c *Conn) replyLater() func(text []byte) {
 
 // fillReply takes the reply to a part of a command.
 func (c *Conn) fillReply(number uint64, part int, text []byte) {
-	if c.cache != nil && c.cache.delays(number, text) {
+	if c.tracking != nil && c.tracking.delayForInvalidations(number, text) {
 		return
 	}
 	c.windowedSplit.recordPartReply(number, text)
@@ -311,8 +311,8 @@ func (c *Conn) flushReplies() {
 		c.host.After(maxPipelineWait, c.endPipelineWait)
 	}
 	c.stats.countLatencies(&c.replies)
-	if c.cache != nil {
-		c.cache.release()
+	if c.tracking != nil {
+		c.tracking.sendDue()
 	}
 	if c.closeReason != nil && c.replies.isDrained() {
 		c.host.Close(c.closeReason)

@@ -12,10 +12,10 @@ import (
 
 // The commands about the connection and the server.
 
-func fine(_ *Conn, _ [][]byte, w *resp.Writer) { w.Status("OK") }
+func respondOK(_ *Conn, _ [][]byte, w *resp.Writer) { w.Status("OK") }
 
 func ping(c *Conn, words [][]byte, w *resp.Writer) {
-	if c.subscribed.restricts() && len(words) <= 2 {
+	if c.subscriber.restrictsCommands() && len(words) <= 2 {
 		w.Array(2)
 		w.Text("pong")
 		w.Bulk(bytes.Join(words[1:], nil))
@@ -46,8 +46,8 @@ func quit(c *Conn, _ *command) verdict {
 }
 
 func reset(c *Conn, _ *command) verdict {
-	c.subscribed.clear()
-	c.cache.stop()
+	c.subscriber.clear()
+	c.tracking.stop()
 	c.endTransaction()
 	c.v3, c.name, c.monitor, c.replyMode = false, "", nil, repliesOn
 	c.db.switchTo(0, c.server.Tables[0])
@@ -85,7 +85,7 @@ func hello(c *Conn, cmd *command) verdict {
 			user, password, login = string(words[i+1]), string(words[i+2]), true
 			i += 2
 		case option == "SETNAME" && i+1 < len(words):
-			problem := checkLabel(clientName, words[i+1])
+			problem := checkLabel(clientNameLabel, words[i+1])
 			if problem != "" {
 				return verdict(problem)
 			}
@@ -185,11 +185,11 @@ func copyStaysInDatabase(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// maxName bounds each text that an idle connection keeps: the names of its table, its client and
+// maxNameBytes bounds each text that an idle connection keeps: the names of its table, its client and
 // its library, and the library's version.
-const maxName = 1 << 10
+const maxNameBytes = 1 << 10
 
-func client(c *Conn, words [][]byte, w *resp.Writer) {
+func respondClient(c *Conn, words [][]byte, w *resp.Writer) {
 	sub := strings.ToUpper(string(words[1]))
 	switch {
 	case sub == "ID":
@@ -199,7 +199,7 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 	case sub == "GETNAME":
 		w.Text(c.name)
 	case sub == "SETNAME" && len(words) == 3:
-		problem := checkLabel(clientName, words[2])
+		problem := checkLabel(clientNameLabel, words[2])
 		if problem != "" {
 			w.Error(problem)
 			return
@@ -208,7 +208,7 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 		w.Status("OK")
 	case sub == "SETINFO" && len(words) == 4:
 		c.setInfo(strings.ToLower(string(words[2])), words[3], w)
-	case aboutTracking(words):
+	case isTrackingSubcommand(words):
 		trackingInTransaction(c, words, w)
 	case sub == "NO-EVICT", sub == "NO-TOUCH":
 		if len(words) != 3 || !strings.EqualFold(string(words[2]), "on") && !strings.EqualFold(string(words[2]), "off") {
@@ -218,20 +218,20 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 		w.Status("OK")
 	case sub == "INFO":
 		c.publishState()
-		w.Verbatim(inspected{c}.Describe())
+		w.Verbatim(inspectedConn{c}.Describe())
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
 	}
 }
 
-// clientName is what the errors of Redis call the name of a connection.
-const clientName = "Client names"
+// clientNameLabel is what the errors of Redis call the name of a connection.
+const clientNameLabel = "Client names"
 
 // checkLabel returns the error for a text that a connection must not show in CLIENT LIST, or "".
 func checkLabel(what string, text []byte) (problem string) {
 	switch {
-	case len(text) > maxName:
-		return "ERR " + what + " cannot be longer than " + strconv.Itoa(maxName) + " bytes."
+	case len(text) > maxNameBytes:
+		return "ERR " + what + " cannot be longer than " + strconv.Itoa(maxNameBytes) + " bytes."
 	case bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return "ERR " + what + " cannot contain spaces, newlines or special characters."
 	}
@@ -282,8 +282,8 @@ func role(_ *Conn, _ [][]byte, w *resp.Writer) {
 	w.Array(0)
 }
 
-// wait answers with the number of secondaries that every partition of the table has.
-func wait(c *Conn, words [][]byte, w *resp.Writer) {
+// respondWait answers with the number of secondaries that every partition of the table has.
+func respondWait(c *Conn, words [][]byte, w *resp.Writer) {
 	for _, word := range words[1:] {
 		if _, ok := resp.ParseInt(word); !ok {
 			w.Error("ERR value is not an integer or out of range")
@@ -301,15 +301,15 @@ func wait(c *Conn, words [][]byte, w *resp.Writer) {
 	w.Int(int64(least))
 }
 
-func clock(c *Conn, _ [][]byte, w *resp.Writer) {
+func respondTime(c *Conn, _ [][]byte, w *resp.Writer) {
 	now := c.host.Time()
 	w.Array(2)
 	w.Text(strconv.FormatInt(now.Unix(), 10))
 	w.Text(strconv.Itoa(now.Nanosecond() / 1000))
 }
 
-// config answers the CONFIG GET queries that tools make at startup.
-func config(c *Conn, words [][]byte, w *resp.Writer) { c.writeConfig(words, w) }
+// respondConfig answers the CONFIG GET queries that tools make at startup.
+func respondConfig(c *Conn, words [][]byte, w *resp.Writer) { c.writeConfig(words, w) }
 
 // writeConfig is config with further parameters and their values.
 func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {

@@ -7,7 +7,7 @@ import (
 
 func TestTextsOfAConnectionFollowOneRule(t *testing.T) {
 	t.Parallel()
-	longest := strings.Repeat("x", maxName)
+	longest := strings.Repeat("x", maxNameBytes)
 	for command, field := range map[string]string{
 		"client setname": "name", "hello 2 setname": "name", "hello 2 auth ann ann setname": "name",
 		"client setinfo lib-name": "lib-name", "client setinfo lib-ver": "lib-ver",

@@ -43,7 +43,7 @@ type database struct {
 func (s *Server) resolveDatabase(word []byte) (number int, table string, ok bool) {
 	number, err := strconv.Atoi(string(word))
 	if err != nil {
-		return 0, string(word), len(word) > 0 && len(word) <= maxName
+		return 0, string(word), len(word) > 0 && len(word) <= maxNameBytes
 	}
 	table, ok = databases.Numbering(s.Tables).Table(number)
 	return number, table, ok && (number < len(s.Tables) || s.numbersByName())

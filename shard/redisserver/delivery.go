@@ -20,10 +20,10 @@ func (cmd *command) mayDeliverJob(t *transaction) bool {
 // other partitions have invalidated their keys, and the client would read its old values.
 func (a *pendingReply) markCrossTagWrite() { a.isCrossTagWrite = !a.isMuted }
 
-// delays reports whether a reply has to wait for invalidations. It is then answered again.
-func (t *cache) delays(number uint64, text []byte) bool {
+// delayForInvalidations reports whether a reply has to wait for invalidations. It is then answered again.
+func (t *trackingState) delayForInvalidations(number uint64, text []byte) bool {
 	c := t.conn
-	if !t.on() || t.target != nil || !c.v3 || c.replies.willDrop(number) {
+	if !t.isOn() || t.target != nil || !c.v3 || c.replies.willDrop(number) {
 		return false
 	}
 	a := c.replies.at(number)
@@ -43,7 +43,7 @@ func (t *cache) delays(number uint64, text []byte) bool {
 		}
 		c.host.Queued(-len(text))
 		if delivers { // a tracked read whose reply comes later needs the invalidations after it too
-			text = append(t.own.encodeHeld(t.readsEnd > number), text...)
+			text = append(t.ownQueue.encodePending(t.readsEnd > number), text...)
 		}
 		c.fillReply(number, 0, text)
 	})

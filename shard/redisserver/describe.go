@@ -22,8 +22,8 @@ var describedCommands = sync.OnceValue(func() (all []*redis.Command) {
 	return all
 })
 
-// describe answers COMMAND.
-func describe(_ *Conn, words [][]byte, w *resp.Writer) {
+// respondCommand answers COMMAND.
+func respondCommand(_ *Conn, words [][]byte, w *resp.Writer) {
 	all := describedCommands()
 	sub := "INFO"
 	if len(words) > 1 {
@@ -76,7 +76,7 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 			w.Text(some[i].Group)
 		}
 	case "GETKEYS":
-		getkeys(words[2:], w)
+		writeCommandKeys(words[2:], w)
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
 	}
@@ -224,7 +224,7 @@ func keySpecs(d *redis.Command, w *resp.Writer) {
 	}
 }
 
-func getkeys(words [][]byte, w *resp.Writer) {
+func writeCommandKeys(words [][]byte, w *resp.Writer) {
 	if len(words) == 0 {
 		w.Error("ERR wrong number of arguments for 'command|getkeys' command")
 		return

@@ -152,8 +152,8 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 			v = c.confirmRefusal(v)
 		}
 	}
-	if v == proceed && c.cache != nil {
-		v = c.cache.admit(cmd)
+	if v == proceed && c.tracking != nil {
+		v = c.tracking.admit(cmd)
 		c.replies.currentMayDeliverJob = cmd.mayDeliverJob(c.transaction)
 	}
 	if v == proceed {
@@ -163,7 +163,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		v = c.stats.execute(c, cmd)
 		c.replies.currentEffect = noEffect
 		if c.stats.Watched() && v == proceed {
-			c.record(entry, words)
+			c.feedMonitors(entry, words)
 		}
 	} else if v != postpone && cmd.Command != nil {
 		c.stats.Commands[cmd.ID].Rejected++
@@ -172,7 +172,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		if c.transaction != nil {
 			c.transaction.isAborted = true
 		}
-		c.scripts.abandon()
+		c.scripts.discardLookup()
 		c.replyEncoded(c.refusalReply(cmd, v))
 	}
 	c.replies.currentIsMuted, c.replies.currentMayDeliverJob = false, false
@@ -180,8 +180,8 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		return false
 	}
 	c.updateReplyMode()
-	if c.cache != nil {
-		c.cache.served(cmd)
+	if c.tracking != nil {
+		c.tracking.updateAfterCommand(cmd)
 	}
 	return true
 }
@@ -205,7 +205,7 @@ func (c *Conn) lookUp(words [][]byte, raw []byte) *command {
 func (c *Conn) authorize(cmd *command) verdict {
 	problem := redis.Authorize(cmd.Command, cmd.words, redis.Context{
 		Anonymous:   c.host.NeedsLogin(),
-		Subscribed:  c.subscribed.restricts(),
+		Subscribed:  c.subscriber.restrictsCommands(),
 		Transaction: cmd.inTransaction,
 		Points:      cmd.usesGeoIndex,
 		Layout:      cmd.Command != nil && cmd.Plain && c.db.knowsLayout() && c.db.layout != keystore.Layout{},
@@ -302,10 +302,10 @@ func (c *Conn) execute(cmd *command) verdict {
 		return queueLocal(c, cmd)
 	case cmd.inTransaction:
 		return queueForPrimary(c, cmd)
-	case cmd.usesGeoIndex && h.points != nil:
-		return h.points(&c.points, cmd.Command, cloneWords(cmd.words))
+	case cmd.usesGeoIndex && h.geo != nil:
+		return h.geo(&c.geo, cmd.Command, cloneWords(cmd.words))
 	case cmd.usesGeoIndex:
-		return c.points.writeStrings(cmd.Command, cloneWords(cmd.words))
+		return c.geo.writeStrings(cmd.Command, cloneWords(cmd.words))
 	case h.run != nil:
 		return h.run(c, cmd)
 	case h.respond != nil:

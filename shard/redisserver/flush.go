@@ -66,13 +66,13 @@ func awaitAllDatabases(c *Conn) verdict {
 }
 
 func auditFlush(c *Conn, table *routes.Table, outcome string) {
-	if a, ok := c.host.(auditor); ok {
+	if a, ok := c.host.(auditingHost); ok {
 		a.Audit("FLUSHDB", table.Name, outcome)
 	}
 }
 
-// wiper returns the walker that empties a table with redis.Wipe.
-func wiper() walker {
+// newFlushWalker returns the walker that empties a table with redis.Wipe.
+func newFlushWalker() walker {
 	cursorless := []byte("none") // the position in a partition whose primary's release knows no cursor
 	return walker{
 		begin: (*route.Map).Serving,
@@ -82,7 +82,7 @@ func wiper() walker {
 			}
 			return [][]byte{[]byte(redis.Wipe), position}
 		},
-		take: func(text []byte) (next, reply []byte) {
+		handleReply: func(text []byte) (next, reply []byte) {
 			switch step, _, _ := resp.Cut(text); {
 			case step.IsString():
 				return step.Text, nil
@@ -95,7 +95,7 @@ func wiper() walker {
 			}
 			return nil, text
 		},
-		end: func() []byte { return okReply },
+		finalReply: func() []byte { return okReply },
 	}
 }
 
@@ -110,7 +110,7 @@ func flush(c *Conn, tables []*routes.Table) {
 	c.exclusiveCommands++
 	left := len(tables)
 	for i, t := range tables {
-		call := c.prepareWalk(number, true, wiper())
+		call := c.prepareWalk(number, true, newFlushWalker())
 		step := call.convertReply
 		call.replyPart, call.table = i, t
 		auditFlush(c, t, "started") // the client may hang up before the end

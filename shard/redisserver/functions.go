@@ -31,28 +31,28 @@ func functionCommand(c *Conn, cmd *command) verdict {
 	stored.Command = redis.Find(stored.words[0])
 	stored.placement, _ = stored.Place(c.db.layout, stored.words)
 	if !cmd.inTransaction {
-		scriptUse{changes: cmd.isWrite}.start(c, c.prepareCommandCall(&stored), true)
+		scriptUse{changesLibraries: cmd.isWrite}.start(c, c.prepareCommandCall(&stored), true)
 		return proceed
 	}
 	t := c.transaction
 	if v := t.placeCommand(&stored, c.db.layout); v != proceed {
 		return c.confirmRefusal(v)
 	}
-	t.scripts.changes = t.scripts.changes || cmd.isWrite
+	t.scripts.changesLibraries = t.scripts.changesLibraries || cmd.isWrite
 	return queueForPrimary(c, &stored)
 }
 
 func callFunction(c *Conn, cmd *command) verdict {
-	if c.waitsToRunScript(cmd) {
+	if c.scriptMustWait(cmd) {
 		return postpone
 	}
-	use, s, name := scriptUse{runs: true}, &c.scripts, cmd.words[1]
+	use, s, name := scriptUse{runsScript: true}, &c.scripts, cmd.words[1]
 	// In the single layout the lookup only shows whether the function asks questions.
 	found, ready := s.leasedLibrary(name)
-	if !ready || s.active {
-		found, ready = s.await(cmd.words, func(done func(scriptResult)) { s.fetchLibrary(name, done) })
+	if !ready || s.isActive {
+		found, ready = s.awaitLookup(cmd.words, func(done func(scriptResult)) { s.fetchLibrary(name, done) })
 	}
-	use.asks = found.asks
+	use.mayAsk = found.mayAsk
 	switch {
 	case !ready:
 		return postpone
@@ -76,7 +76,7 @@ func queueFunction(c *Conn, cmd *command) verdict {
 		}
 		use.functions[c.scripts.functionID(cmd.words[1])] = bytes.Clone(cmd.words[1])
 	}
-	use.runs = true
+	use.runsScript = true
 	return queueForPrimary(c, cmd)
 }
 
@@ -91,7 +91,7 @@ func (s *scriptFinder) functionID(name []byte) scriptID {
 // leasedLibrary returns the library of a function if the cache has it and its lease lasts.
 func (s *scriptFinder) leasedLibrary(function []byte) (found scriptResult, ok bool) {
 	entry, cached := s.cache.get(s.functionID(function))
-	return entry.result(), cached && s.cache.now() < entry.until
+	return entry.result(), cached && s.cache.now() < entry.leaseEnd
 }
 
 // fetchLibrary reads the library of a function. Its text is empty if there is none. Unlike for a
@@ -99,7 +99,7 @@ func (s *scriptFinder) leasedLibrary(function []byte) (found scriptResult, ok bo
 func (s *scriptFinder) fetchLibrary(function []byte, done func(scriptResult)) {
 	id, until := s.functionID(function), s.leaseEnd()
 	entry, _ := s.cache.get(id)
-	s.ask(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
+	s.sendOperation(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
 		switch stored, _, _ := resp.Cut(reply); {
 		case stored.IsError():
 			done(scriptResult{failure: reply})
@@ -112,7 +112,7 @@ func (s *scriptFinder) fetchLibrary(function []byte, done func(scriptResult)) {
 			entry = newCachedScript(stored.Text, until)
 			entry.sha = redis.ScriptSHA(entry.source)
 		}
-		entry.until = until
+		entry.leaseEnd = until
 		s.cache.put(id, entry)
 		done(entry.result())
 	}, redis.ScriptLibrary, function, []byte(entry.sha))

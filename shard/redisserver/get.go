@@ -19,7 +19,7 @@ func getString(c *Conn, cmd *command) verdict {
 // as a Redis command. Only such a command can be tracked.
 func (c *Conn) startGet(in *scope, number uint64, part int, hash, name []byte) {
 	h := proto.KeyHash(hash)
-	if c.calls.hasActiveWrite(h) || c.cache.tracksReads(in) {
+	if c.calls.hasActiveWrite(h) || c.tracking.tracksReads(in) {
 		req, turn := getAsCommand(c.replies.at(number), name)
 		call := c.prepareCall(in, number, part, false, hash, &req)
 		call.convertReply = turn

@@ -17,8 +17,8 @@ type handler struct {
 	respond func(c *Conn, words [][]byte, w *resp.Writer)
 	// run takes the place of respond and forward outside a transaction, and queue inside one.
 	run, queue func(*Conn, *command) verdict
-	// points executes a geo command on a table of points. It may keep the words.
-	points func(*points, *redis.Command, [][]byte) verdict
+	// geo executes a geo command on a table of points. It may keep the words.
+	geo func(*geoExecutor, *redis.Command, [][]byte) verdict
 }
 
 // handlers is indexed by redis.Command.ID.
@@ -32,7 +32,7 @@ func registerHandlers(byName map[string]handler) {
 }
 
 func init() {
-	search := handler{points: (*points).search}
+	search := handler{geo: (*geoExecutor).search}
 	registerHandlers(map[string]handler{
 		"get":   {run: getString},
 		"copy":  {check: copyStaysInDatabase},
@@ -69,10 +69,10 @@ func init() {
 		"xread":      {run: readStreams},
 		"xreadgroup": {run: readStreams},
 
-		"geoadd":               {points: (*points).add},
-		"geopos":               {points: (*points).positions},
-		"geohash":              {points: (*points).hashes},
-		"geodist":              {points: (*points).distance},
+		"geoadd":               {geo: (*geoExecutor).add},
+		"geopos":               {geo: (*geoExecutor).positions},
+		"geohash":              {geo: (*geoExecutor).hashes},
+		"geodist":              {geo: (*geoExecutor).distance},
 		"geosearch":            search,
 		"geosearchstore":       search,
 		"georadius":            search,
@@ -98,7 +98,7 @@ func init() {
 		"exec":    {run: exec},
 		"discard": {run: discard},
 		"watch":   {run: watchKeys},
-		"unwatch": {run: unwatch, respond: fine}, // EXEC ends the watches anyway
+		"unwatch": {run: unwatch, respond: respondOK}, // EXEC ends the watches anyway
 
 		"ping":   {respond: ping},
 		"echo":   {respond: echo},
@@ -107,20 +107,20 @@ func init() {
 		"hello":  {run: hello},
 		"auth":   {run: auth},
 		"select": {check: checkSelect, queue: queueSelect, respond: selectTable},
-		"client": {run: startClient, queue: startClient, respond: client},
+		"client": {run: runClient, queue: runClient, respond: respondClient},
 
 		"info":    {run: info, queue: info},
 		"role":    {respond: role},
-		"wait":    {respond: wait},
-		"time":    {respond: clock},
-		"command": {respond: describe},
-		"config":  {check: awaitDatabaseCount, run: configure, queue: configure, respond: config},
+		"wait":    {respond: respondWait},
+		"time":    {respond: respondTime},
+		"command": {respond: respondCommand},
+		"config":  {check: awaitDatabaseCount, run: runConfig, queue: runConfig, respond: respondConfig},
 
 		"sentinel": {respond: sentinelCommand},
 
-		"cluster":   {respond: cluster},
-		"readonly":  {respond: fine},
-		"readwrite": {respond: fine},
-		"asking":    {respond: fine},
+		"cluster":   {respond: respondCluster},
+		"readonly":  {respond: respondOK},
+		"readwrite": {respond: respondOK},
+		"asking":    {respond: respondOK},
 	})
 }

@@ -166,8 +166,8 @@ func resourceUsage() (usage syscall.Rusage) {
 	return usage
 }
 
-// asksFor reports whether the arguments of INFO select a section.
-func asksFor(words [][]byte, section string) bool {
+// selectsSection reports whether the arguments of INFO select a section.
+func selectsSection(words [][]byte, section string) bool {
 	byDefault := section != "Commandstats"
 	return len(words) == 1 && byDefault || slices.ContainsFunc(words[1:], func(word []byte) bool {
 		name := strings.ToLower(string(word))
@@ -178,19 +178,19 @@ func asksFor(words [][]byte, section string) bool {
 // info answers INFO, after collecting the statistics and key counts that the reply includes. In a
 // transaction it has no key counts, which would lack the queued writes.
 func info(c *Conn, cmd *command) verdict {
-	if c.inquiryWaits(cmd) {
+	if c.inquiryMustWait(cmd) {
 		return postpone
 	}
-	r := &infoRequest{words: cloneWords(cmd.words), missing: 2}
+	r := &infoRequest{words: cloneWords(cmd.words), missingResults: 2}
 	begin := func() (counted func(keys []int)) {
 		r.inquiry = c.newInquiry(c.seesAllServers())
 		r.collectStats()
 		return func(keys []int) {
 			r.text.keys = keys
-			r.collected()
+			r.finishCollection()
 		}
 	}
-	if asksFor(r.words, "Keyspace") && !cmd.inTransaction {
+	if selectsSection(r.words, "Keyspace") && !cmd.inTransaction {
 		return countKeys(c, begin)
 	}
 	begin()(nil)
@@ -200,33 +200,33 @@ func info(c *Conn, cmd *command) verdict {
 // infoRequest is an INFO under way.
 type infoRequest struct {
 	*inquiry
-	words   [][]byte
-	text    infoText
-	missing int // of the statistics and the key counts
+	words          [][]byte
+	text           infoText
+	missingResults int // of the statistics and the key counts
 }
 
 func (r *infoRequest) collectStats() {
 	counted := []string{"Clients", "Stats", "Commandstats", "Errorstats"}
-	if !slices.ContainsFunc(counted, func(section string) bool { return asksFor(r.words, section) }) {
-		r.collected()
+	if !slices.ContainsFunc(counted, func(section string) bool { return selectsSection(r.words, section) }) {
+		r.finishCollection()
 		return
 	}
 	r.ask(&inspect.Query{Stats: true}, func(reports []inspect.Report) {
-		if r.everywhere {
+		if r.clusterWide {
 			r.text.stats = r.conn.stats.Server.ClusterSum(reports)
 		} else {
 			r.text.stats = inspect.Sum(reports)
 		}
-		r.collected()
+		r.finishCollection()
 	})
 }
 
-func (r *infoRequest) collected() {
-	if r.missing--; r.missing > 0 {
+func (r *infoRequest) finishCollection() {
+	if r.missingResults--; r.missingResults > 0 {
 		return
 	}
 	for _, s := range infoSections {
-		if asksFor(r.words, s.name) {
+		if selectsSection(r.words, s.name) {
 			r.text.section(s.name)
 			s.write(r.conn, &r.text)
 		}
@@ -236,10 +236,10 @@ func (r *infoRequest) collected() {
 
 // resetStats runs CONFIG RESETSTAT. The statistics are those of all users.
 func resetStats(c *Conn, cmd *command) verdict {
-	if c.host.(broker).Restricted() {
+	if c.host.(pubSubHost).Restricted() {
 		return "NOPERM only an administrator may reset the statistics"
 	}
 	return c.inquire(cmd, "config resetstat", (*database).appearsAsOneServer, func(in *inquiry) {
-		in.change(&inspect.Query{ResetStats: true}, okReply, nil)
+		in.applyChange(&inspect.Query{ResetStats: true}, okReply, nil)
 	})
 }

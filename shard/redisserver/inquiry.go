@@ -37,32 +37,32 @@ func (c *Conn) seesAllServers() bool {
 	return c.db.appearsAsOneServer() && c.server.hasVersion(clusterversion.Inquiries)
 }
 
-// inquiryWaits reports whether a command that describes the server must be postponed, until it can
+// inquiryMustWait reports whether a command that describes the server must be postponed, until it can
 // see the effects of earlier commands and knows which servers to ask.
-func (c *Conn) inquiryWaits(cmd *command) bool {
+func (c *Conn) inquiryMustWait(cmd *command) bool {
 	return !cmd.inTransaction && (!c.replies.isEmpty() || !c.db.knowsLayout() && c.awaitMetadata(routingTimeout))
 }
 
 // inquiry is a command that waits for reports. The connection processes no other command
 // meanwhile. In a transaction it asks when it is queued, and has its effect with EXEC.
 type inquiry struct {
-	conn       *Conn
-	everywhere bool
-	answer     func(text []byte)
+	conn        *Conn
+	clusterWide bool
+	sendReply   func(text []byte)
 }
 
-func (c *Conn) newInquiry(everywhere bool) *inquiry {
+func (c *Conn) newInquiry(clusterWide bool) *inquiry {
 	c.publishState()
-	return &inquiry{conn: c, everywhere: everywhere, answer: c.replyLater()}
+	return &inquiry{conn: c, clusterWide: clusterWide, sendReply: c.replyLater()}
 }
 
 // inquire runs a command that is not possible without the other servers, if everywhere says that it
 // covers them.
-func (c *Conn) inquire(cmd *command, name string, everywhere func(*database) bool, start func(*inquiry)) verdict {
-	if c.inquiryWaits(cmd) {
+func (c *Conn) inquire(cmd *command, name string, clusterWide func(*database) bool, start func(*inquiry)) verdict {
+	if c.inquiryMustWait(cmd) {
 		return postpone
 	}
-	all := everywhere(&c.db)
+	all := clusterWide(&c.db)
 	if v := c.server.gateCommand(clusterversion.Inquiries, name); all && v != proceed {
 		return v
 	}
@@ -71,7 +71,7 @@ func (c *Conn) inquire(cmd *command, name string, everywhere func(*database) boo
 }
 
 func (in *inquiry) ask(q *inspect.Query, done func([]inspect.Report)) {
-	in.conn.host.Inquire(q, in.everywhere, done)
+	in.conn.host.Inquire(q, in.clusterWide, done)
 }
 
 // reply ends the command.
@@ -79,19 +79,19 @@ func (in *inquiry) reply(write func(*resp.Writer)) {
 	if c := in.conn; !c.closed {
 		w := c.newReply(nil)
 		write(&w)
-		in.answer(c.transaction.deferReply(c.endReply(&w)))
+		in.sendReply(c.transaction.deferReply(c.endReply(&w)))
 	}
 }
 
-// change ends the command with a query that has an effect. A transaction cannot wait for that, so
+// applyChange ends the command with a query that has an effect. A transaction cannot wait for that, so
 // it replies as expected. applied, if not nil, is called with the reports.
-func (in *inquiry) change(q *inspect.Query, expected []byte, applied func([]inspect.Report) (reply []byte)) {
+func (in *inquiry) applyChange(q *inspect.Query, expected []byte, applied func([]inspect.Report) (reply []byte)) {
 	c, t := in.conn, in.conn.transaction
 	if applied == nil {
 		applied = func([]inspect.Report) []byte { return expected }
 	}
 	if t == nil {
-		in.ask(q, func(reports []inspect.Report) { in.answer(applied(reports)) })
+		in.ask(q, func(reports []inspect.Report) { in.sendReply(applied(reports)) })
 		return
 	}
 	if c.closed {
@@ -100,11 +100,11 @@ func (in *inquiry) change(q *inspect.Query, expected []byte, applied func([]insp
 	size := localCommandBytes + wordBytes*(len(q.Kill)+len(q.ResetSlowLog)+len(q.ResetLatency))
 	if v := t.makeRoom(size); v != proceed {
 		t.isAborted = true
-		in.answer([]byte("-" + v + "\r\n"))
+		in.sendReply([]byte("-" + v + "\r\n"))
 		return
 	}
 	t.localBytes += size
-	in.answer(t.addLocal(func(w *resp.Writer) {
+	in.sendReply(t.addLocal(func(w *resp.Writer) {
 		w.B = append(w.B, expected...)
 		c.host.After(0, func() { in.ask(q, func(reports []inspect.Report) { applied(reports) }) })
 	}))

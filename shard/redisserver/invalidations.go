@@ -14,8 +14,8 @@ import (
 const (
 	// maxUnsentInvalidations is the size of unread output from which invalidations wait.
 	maxUnsentInvalidations = 256 << 10
-	// maxHeldInvalidations bounds those that wait, in bytes.
-	maxHeldInvalidations = 4 << 20
+	// maxPendingInvalidations bounds those that wait, in bytes.
+	maxPendingInvalidations = 4 << 20
 	// invalidationBytes estimates the memory of a key besides its name.
 	invalidationBytes = 64
 	// invalidationPause is the time between attempts to send them.
@@ -27,90 +27,90 @@ const invalidateChannel = "__redis__:invalidate"
 
 // invalidation is a message about keys, or about all keys if there are none.
 type invalidation struct {
-	keys  []string
-	after uint64 // the number of the first reply that it may precede
-	bytes int
+	keys     []string
+	replyEnd uint64 // the number of the first reply that it may precede
+	bytes    int
 	// lostTarget, unless 0, makes it the notice that the connection with this ID has closed.
 	lostTarget int64
 }
 
-// invalidations is the queue of a connection.
-type invalidations struct {
-	conn   *Conn
-	held   []invalidation
-	memory membudget.Account
-	timed  bool
+// invalidationQueue is the queue of a connection.
+type invalidationQueue struct {
+	conn     *Conn
+	pending  []invalidation
+	memory   membudget.Account
+	timerSet bool
 	// forward, unless nil, takes the invalidations that are due in place of the client.
 	forward func([]invalidation)
 }
 
 // add queues an invalidation. The caller calls release, or leaves that to the timer.
-func (q *invalidations) add(v invalidation) {
+func (q *invalidationQueue) add(v invalidation) {
 	c := q.conn
 	if c.closed {
 		return
 	}
-	v.after, v.bytes = c.replies.headNumber+uint64(c.replies.size()), invalidationBytes
+	v.replyEnd, v.bytes = c.replies.headNumber+uint64(c.replies.size()), invalidationBytes
 	for _, key := range v.keys {
 		v.bytes += invalidationBytes + len(key)
 	}
-	if q.memory.Held()+v.bytes > maxHeldInvalidations || !q.memory.Reserve(v.bytes) {
+	if q.memory.Held()+v.bytes > maxPendingInvalidations || !q.memory.Reserve(v.bytes) {
 		q.clear()
-		v = invalidation{after: v.after}
+		v = invalidation{replyEnd: v.replyEnd}
 	}
-	q.held = append(q.held, v)
+	q.pending = append(q.pending, v)
 }
 
-func (q *invalidations) clear() {
-	q.held = nil
+func (q *invalidationQueue) clear() {
+	q.pending = nil
 	q.memory.Clear()
 }
 
-// release sends the invalidations that are due. It must not be called while a reply is written.
-func (q *invalidations) release() {
+// sendDue sends the invalidations that are due. It must not be called while a reply is written.
+func (q *invalidationQueue) sendDue() {
 	c, n := q.conn, 0
-	for ; n < len(q.held) && (q.held[n].after <= c.replies.headNumber || c.Blocked()); n++ {
-		if q.forward == nil && !q.write(&q.held[n]) {
+	for ; n < len(q.pending) && (q.pending[n].replyEnd <= c.replies.headNumber || c.Blocked()); n++ {
+		if q.forward == nil && !q.write(&q.pending[n]) {
 			break
 		}
-		q.memory.Release(q.held[n].bytes)
+		q.memory.Release(q.pending[n].bytes)
 	}
 	if q.forward != nil && n > 0 {
-		q.forward(q.held[:n:n])
+		q.forward(q.pending[:n:n])
 	}
-	if q.held = q.held[n:]; len(q.held) == 0 {
-		q.held = nil
+	if q.pending = q.pending[n:]; len(q.pending) == 0 {
+		q.pending = nil
 	}
-	q.releaseLater()
+	q.scheduleSend()
 }
 
-// releaseLater sets the timer for the invalidations that wait.
-func (q *invalidations) releaseLater() {
-	if q.timed || len(q.held) == 0 {
+// scheduleSend sets the timer for the invalidations that wait.
+func (q *invalidationQueue) scheduleSend() {
+	if q.timerSet || len(q.pending) == 0 {
 		return
 	}
-	q.timed = true
+	q.timerSet = true
 	q.conn.host.After(invalidationPause, func() {
-		q.timed = false
-		q.release()
+		q.timerSet = false
+		q.sendDue()
 	})
 }
 
 // write adds an invalidation to the output, and reports whether the output was ready for it.
-func (q *invalidations) write(v *invalidation) bool {
+func (q *invalidationQueue) write(v *invalidation) bool {
 	c := q.conn
-	if !c.replies.isEmpty() && c.replies.at(c.replies.headNumber).isStreaming || c.host.(broker).Unsent() >= maxUnsentInvalidations {
+	if !c.replies.isEmpty() && c.replies.at(c.replies.headNumber).isStreaming || c.host.(pubSubHost).Unsent() >= maxUnsentInvalidations {
 		return false
 	}
 	c.host.SetOut(q.encode(c.host.Out(), v))
 	return true
 }
 
-// encodeHeld returns the messages of all invalidations that wait, and drops them unless keep is
+// encodePending returns the messages of all invalidations that wait, and drops them unless keep is
 // set.
-func (q *invalidations) encodeHeld(keep bool) (text []byte) {
-	for i := range q.held {
-		text = q.encode(text, &q.held[i])
+func (q *invalidationQueue) encodePending(keep bool) (text []byte) {
+	for i := range q.pending {
+		text = q.encode(text, &q.pending[i])
 	}
 	if !keep {
 		q.clear()
@@ -120,7 +120,7 @@ func (q *invalidations) encodeHeld(keep bool) (text []byte) {
 
 // encode appends the message of an invalidation. RESP2 has a place for it only on a connection with
 // subscriptions, and otherwise drops it as Redis does.
-func (q *invalidations) encode(dst []byte, v *invalidation) []byte {
+func (q *invalidationQueue) encode(dst []byte, v *invalidation) []byte {
 	c := q.conn
 	w := resp.Writer{B: dst, V3: c.v3}
 	switch {
@@ -132,7 +132,7 @@ func (q *invalidations) encode(dst []byte, v *invalidation) []byte {
 	case c.v3:
 		beginPush(&w, 2)
 		w.Text("invalidate")
-	case c.subscribed.restricts() && v.lostTarget == 0:
+	case c.subscriber.restrictsCommands() && v.lostTarget == 0:
 		beginPush(&w, 3)
 		w.Text("message")
 		w.Text(invalidateChannel)

@@ -27,9 +27,9 @@ func dbsize(c *Conn, _ *command) verdict {
 			if c.server.hasVersion(clusterversion.KeyCounts) {
 				return [][]byte{[]byte(keystore.KeyCount), from}
 			}
-			return namesRequest(from, maxScan)
+			return namesRequest(from, maxScanCount)
 		},
-		take: func(text []byte) (next, reply []byte) {
+		handleReply: func(text []byte) (next, reply []byte) {
 			next, n, ok := cutCount(text)
 			total += n
 			if !ok {
@@ -37,7 +37,7 @@ func dbsize(c *Conn, _ *command) verdict {
 			}
 			return next, nil
 		},
-		end: func() []byte {
+		finalReply: func() []byte {
 			var w resp.Writer
 			w.Int(int64(total))
 			return w.B
@@ -66,26 +66,26 @@ func cutCount(text []byte) (next []byte, keys int, ok bool) {
 // bounded amount instead. The requests run with the caller's permissions.
 
 const (
-	// countedKeys and countRequests bound the work of one INFO per table.
-	countedKeys   = 10_000
-	countRequests = 64
-	// After scanning more than countedFreely keys of a table, a server scans only one key per
+	// maxCountedKeys and maxCountRequests bound the work of one INFO per table.
+	maxCountedKeys   = 10_000
+	maxCountRequests = 64
+	// After scanning more than countPauseThreshold keys of a table, a server scans only one key per
 	// INFO for countPause.
-	countedFreely = 1000
-	countPause    = time.Second
+	countPauseThreshold = 1000
+	countPause          = time.Second
 	// countTimeout is how long INFO waits for the counts, so that it answers during a failover.
 	countTimeout = time.Second
 )
 
 // keyCount is the progress of counting a table's keys.
 type keyCount struct {
-	app      int32
-	serving  []int32
-	counts   []int // by partition: the latest complete count, or the current one if that is higher
-	part     int32 // the partition being scanned
-	from     []byte
-	partial  int   // keys of part before from
-	restEnds int64 // see countPause
+	app        int32
+	serving    []int32
+	counts     []int // by partition: the latest complete count, or the current one if that is higher
+	partition  int32 // the partition being scanned
+	position   []byte
+	partial    int   // keys of part before from
+	pauseUntil int64 // see countPause
 }
 
 const notCounted = -1
@@ -120,14 +120,14 @@ func (l *keyCounts) store(table string, k keyCount) {
 // advance records a step of the scan, and reports whether it completed a partition.
 func (k *keyCount) advance(m *route.Map, keys int, next []byte) (completed bool) {
 	k.partial += keys
-	k.from = bytes.Clone(next)
+	k.position = bytes.Clone(next)
 	if len(next) > 0 {
-		k.counts[k.part] = max(k.counts[k.part], k.partial)
+		k.counts[k.partition] = max(k.counts[k.partition], k.partial)
 		return false
 	}
-	k.counts[k.part], k.partial = k.partial, 0
-	for k.part = (k.part + 1) % int32(len(k.counts)); m.Entries[k.part].Ballot < 0; {
-		k.part = (k.part + 1) % int32(len(k.counts))
+	k.counts[k.partition], k.partial = k.partial, 0
+	for k.partition = (k.partition + 1) % int32(len(k.counts)); m.Entries[k.partition].Ballot < 0; {
+		k.partition = (k.partition + 1) % int32(len(k.counts))
 	}
 	return true
 }
@@ -176,51 +176,51 @@ func countTable(c *Conn, table *routes.Table, done func(keys int)) {
 		done(0)
 		return
 	}
-	r := &countRun{conn: c, table: table, routing: view.Map, done: done, budget: countedKeys}
+	r := &countRun{conn: c, table: table, routeMap: view.Map, done: done, keyBudget: maxCountedKeys}
 	r.keyCount = c.server.keyCounts.load(table.Name, view.Map)
-	if r.estimates = c.server.hasVersion(clusterversion.KeyCounts); r.estimates {
-		r.from, r.partial = nil, 0
+	if r.usesEstimates = c.server.hasVersion(clusterversion.KeyCounts); r.usesEstimates {
+		r.position, r.partial = nil, 0
 	}
-	if int64(time.Since(processStart)) < r.restEnds {
-		r.budget = 1
+	if int64(time.Since(processStart)) < r.pauseUntil {
+		r.keyBudget = 1
 	}
-	r.partsLeft = len(r.serving)
-	if len(r.from) > 0 {
-		r.partsLeft++ // the beginning of this partition was counted earlier
+	r.partitionsLeft = len(r.serving)
+	if len(r.position) > 0 {
+		r.partitionsLeft++ // the beginning of this partition was counted earlier
 	}
 	if layout := keystore.LayoutNamed(view.Map.RedisLayout); layout.Single {
-		r.single, r.part, r.partsLeft = true, view.Map.Partition(proto.KeyHash(layout.HashKey(nil))), 1
+		r.isSingleLayout, r.partition, r.partitionsLeft = true, view.Map.Partition(proto.KeyHash(layout.HashKey(nil))), 1
 	}
 	c.host.After(countTimeout, r.expire)
-	r.request()
+	r.sendRequest()
 }
 
 // countRun is the share of one INFO in counting a table.
 type countRun struct {
 	keyCount
-	conn    *Conn
-	table   *routes.Table
-	routing *route.Map
-	done    func(keys int) // nil once called
-	call    *Call          // the request in flight, or nil
+	conn     *Conn
+	table    *routes.Table
+	routeMap *route.Map
+	done     func(keys int) // nil once called
+	call     *Call          // the request in flight, or nil
 
-	estimates, single   bool
-	budget, counted     int // scanned keys
-	partsLeft, requests int
-	answered            []int32 // partitions
-	readable            bool    // a request has succeeded, so the caller may see the count
+	usesEstimates, isSingleLayout bool
+	keyBudget, countedKeys        int // scanned keys
+	partitionsLeft, requests      int
+	answeredPartitions            []int32 // partitions
+	isReadable                    bool    // a request has succeeded, so the caller may see the count
 }
 
-func (r *countRun) request() {
+func (r *countRun) sendRequest() {
 	c := r.conn
-	call := c.preparePartitionCall(0, r.part, false, r.command()...)
+	call := c.preparePartitionCall(0, r.partition, false, r.command()...)
 	call.table = r.table
 	outdated := false
 	call.beforeAttempt = func(m *route.Map) (reply []byte) {
-		if outdated = m != r.routing && (m.App != r.app || !slices.Equal(m.Serving(), r.serving)); outdated {
+		if outdated = m != r.routeMap && (m.App != r.app || !slices.Equal(m.Serving(), r.serving)); outdated {
 			return []byte(tableReplacedReply)
 		}
-		c.routeToShare(call, m, m.Share(r.part))
+		c.routeToShare(call, m, m.Share(r.partition))
 		return nil
 	}
 	call.onResult = func(result, _ []byte) {
@@ -232,13 +232,13 @@ func (r *countRun) request() {
 			c.host.After(0, func() { countTable(c, r.table, done) })
 			return
 		}
-		if result == nil || m.DecodeResult(result) != nil || !r.take(m.Value) {
+		if result == nil || m.DecodeResult(result) != nil || !r.handleReply(m.Value) {
 			r.end()
 			return
 		}
 		c.host.After(0, func() { // a request cannot be sent while a reply is delivered
 			if r.done != nil && !c.closed {
-				r.request()
+				r.sendRequest()
 			}
 		})
 	}
@@ -248,42 +248,42 @@ func (r *countRun) request() {
 }
 
 func (r *countRun) command() [][]byte {
-	if !r.estimates {
-		return namesRequest(r.from, r.budget-r.counted)
+	if !r.usesEstimates {
+		return namesRequest(r.position, r.keyBudget-r.countedKeys)
 	}
 	partitions := len(r.serving)
-	if r.single {
+	if r.isSingleLayout {
 		partitions = 1
 	}
 	return [][]byte{[]byte(keystore.KeyEstimate), strconv.AppendInt(nil, int64(partitions), 10)}
 }
 
-// take records the reply to a request, and reports whether another request follows.
-func (r *countRun) take(text []byte) (more bool) {
+// handleReply records the reply to a request, and reports whether another request follows.
+func (r *countRun) handleReply(text []byte) (more bool) {
 	next, keys, ok := cutCount(text)
 	if !ok {
 		return false
 	}
-	r.readable = true
-	if r.estimates {
+	r.isReadable = true
+	if r.usesEstimates {
 		r.noteEstimate(keys)
 	} else {
-		r.counted += keys
+		r.countedKeys += keys
 	}
-	if r.estimates && len(next) > 0 {
-		r.counts[r.part] = keys // preliminary
-	} else if r.advance(r.routing, keys, next) {
-		r.partsLeft--
+	if r.usesEstimates && len(next) > 0 {
+		r.counts[r.partition] = keys // preliminary
+	} else if r.advance(r.routeMap, keys, next) {
+		r.partitionsLeft--
 	}
-	return r.partsLeft > 0 && r.counted < r.budget && r.requests < countRequests
+	return r.partitionsLeft > 0 && r.countedKeys < r.keyBudget && r.requests < maxCountRequests
 }
 
 // noteEstimate forgets the answers to earlier calls if a partition has changed much since then.
 // This call may not reach all partitions, and the others have probably changed alike.
 func (r *countRun) noteEstimate(keys int) {
 	const fewKeys = 100
-	old := r.counts[r.part]
-	r.answered = append(r.answered, r.part)
+	old := r.counts[r.partition]
+	r.answeredPartitions = append(r.answeredPartitions, r.partition)
 	if old == notCounted {
 		old = r.mean()
 	}
@@ -291,7 +291,7 @@ func (r *countRun) noteEstimate(keys int) {
 		return
 	}
 	for part := range r.counts {
-		if !slices.Contains(r.answered, int32(part)) {
+		if !slices.Contains(r.answeredPartitions, int32(part)) {
 			r.counts[part] = notCounted
 		}
 	}
@@ -310,21 +310,21 @@ func (r *countRun) expire() {
 func (r *countRun) end() {
 	done, total := r.done, 0
 	r.done = nil
-	if !r.readable {
+	if !r.isReadable {
 		done(0)
 		return
 	}
-	if r.counted > countedFreely {
-		r.restEnds = int64(time.Since(processStart) + countPause)
+	if r.countedKeys > countPauseThreshold {
+		r.pauseUntil = int64(time.Since(processStart) + countPause)
 	}
 	r.conn.server.keyCounts.store(r.table.Name, r.keyCount)
 	mean := r.mean()
 	for _, partition := range r.serving {
 		switch {
-		case !r.conn.server.coversPartition(r.table, r.routing, partition):
+		case !r.conn.server.coversPartition(r.table, r.routeMap, partition):
 		case r.counts[partition] != notCounted:
 			total += r.counts[partition]
-		case r.estimates && !r.single:
+		case r.usesEstimates && !r.isSingleLayout:
 			total += mean
 		}
 	}

@@ -16,11 +16,11 @@ var errKilled = errors.New("a client sent CLIENT KILL")
 
 // killRequest holds the arguments of CLIENT KILL.
 type killRequest struct {
-	filter  inspect.ClientFilter
-	user    string // as CLIENT LIST shows it
-	skipMe  bool
-	oldForm bool   // only an address, with OK or an error as the reply
-	text    string // for the audit log
+	filter    inspect.ClientFilter
+	user      string // as CLIENT LIST shows it
+	skipMe    bool
+	isOldForm bool   // only an address, with OK or an error as the reply
+	auditText string // for the audit log
 }
 
 func parseKill(args [][]byte) (k killRequest, problem verdict) {
@@ -29,11 +29,11 @@ func parseKill(args [][]byte) (k killRequest, problem verdict) {
 		return k, "ERR wrong number of arguments for 'client|kill' command"
 	case len(args) == 1:
 		address := string(args[0])
-		return killRequest{filter: inspect.ClientFilter{Address: &address}, oldForm: true, text: address}, proceed
+		return killRequest{filter: inspect.ClientFilter{Address: &address}, isOldForm: true, auditText: address}, proceed
 	case len(args)%2 != 0:
 		return k, "ERR syntax error"
 	}
-	k.skipMe, k.text = true, strings.Join(texts(args), " ")
+	k.skipMe, k.auditText = true, strings.Join(toStrings(args), " ")
 	for i := 0; i < len(args) && problem == proceed; i += 2 {
 		problem = k.set(strings.ToLower(string(args[i])), string(args[i+1]))
 	}
@@ -57,7 +57,7 @@ func (k *killRequest) set(option, value string) (problem verdict) {
 			return "ERR maxage should be greater than 0"
 		}
 	case "type":
-		f.Type, problem = clientType(value)
+		f.Type, problem = parseClientType(value)
 	case "addr":
 		f.Address = &value
 	case "laddr":
@@ -84,15 +84,15 @@ func killClients(c *Conn, cmd *command) verdict {
 	if problem != proceed {
 		return problem
 	}
-	if k.user != "" && k.user != c.userName() && c.host.(broker).Restricted() {
+	if k.user != "" && k.user != c.userName() && c.host.(pubSubHost).Restricted() {
 		return "NOPERM only an administrator may kill the connections of another user"
 	}
 	user := c.host.User()
-	if c.host.(broker).Restricted() {
+	if c.host.(pubSubHost).Restricted() {
 		k.filter.User = &user
 	}
 	return c.inquire(cmd, "client kill", (*database).appearsAsOneServer, func(in *inquiry) {
-		in.ask(&inspect.Query{Clients: &k.filter}, func(reports []inspect.Report) { k.kill(in, listed(reports)) })
+		in.ask(&inspect.Query{Clients: &k.filter}, func(reports []inspect.Report) { k.kill(in, sortedClients(reports)) })
 	})
 }
 
@@ -108,16 +108,16 @@ func (k *killRequest) kill(in *inquiry, victims []inspect.ListedClient) {
 		} else {
 			q.Kill = append(q.Kill, v.ID)
 		}
-		if len(named) < maxAudited {
+		if len(named) < maxAuditedClients {
 			named = append(named, cmp.Or(v.User, defaultUser)+"@"+v.Address)
 		}
 	}
-	in.change(q, k.reply(int64(len(victims))), func(reports []inspect.Report) []byte {
+	in.applyChange(q, k.reply(int64(len(victims))), func(reports []inspect.Report) []byte {
 		killed := self
 		for i := range reports {
 			killed += reports[i].Killed
 		}
-		c.host.AuditKill(k.text, "ok", strings.TrimSpace(fmt.Sprintf("killed %d %s", killed, strings.Join(named, " "))))
+		c.host.AuditKill(k.auditText, "ok", strings.TrimSpace(fmt.Sprintf("killed %d %s", killed, strings.Join(named, " "))))
 		if self > 0 && !c.closed {
 			c.closeAfterReplies(errKilled)
 		}
@@ -125,13 +125,13 @@ func (k *killRequest) kill(in *inquiry, victims []inspect.ListedClient) {
 	})
 }
 
-// maxAudited is the number of killed clients that the audit log names.
-const maxAudited = 16
+// maxAuditedClients is the number of killed clients that the audit log names.
+const maxAuditedClients = 16
 
 func (k *killRequest) reply(killed int64) []byte {
 	var w resp.Writer
 	switch {
-	case !k.oldForm:
+	case !k.isOldForm:
 		w.Int(killed)
 	case killed == 0:
 		w.Error("ERR No such client")

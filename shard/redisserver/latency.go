@@ -12,10 +12,10 @@ import (
 
 func init() {
 	subs := subcommands{"latest": {}, "history": {1, 1}, "reset": {0, math.MaxInt}, "histogram": {0, math.MaxInt}, "help": {}}
-	registerHandlers(map[string]handler{"latency": {check: subs.check, run: latency, queue: latency, respond: latencyConstants}})
+	registerHandlers(map[string]handler{"latency": {check: subs.check, run: latency, queue: latency, respond: respondLatencyStatic}})
 }
 
-func latencyConstants(_ *Conn, words [][]byte, w *resp.Writer) {
+func respondLatencyStatic(_ *Conn, words [][]byte, w *resp.Writer) {
 	if isSubcommand(words, "histogram") {
 		w.Map(0) // as Redis does with latency-tracking off
 		return
@@ -35,7 +35,7 @@ func latency(c *Conn, cmd *command) verdict {
 	}
 	resets, history := isSubcommand(cmd.words, "reset"), isSubcommand(cmd.words, "history")
 	switch {
-	case resets && c.host.(broker).Restricted():
+	case resets && c.host.(pubSubHost).Restricted():
 		return "NOPERM only an administrator may reset the latency events"
 	case !c.host.MayMonitor():
 		return "NOPERM LATENCY needs the permission to read metrics"
@@ -44,10 +44,10 @@ func latency(c *Conn, cmd *command) verdict {
 	for _, word := range cmd.words[2:] {
 		names = append(names, string(word))
 	}
-	everywhere := func(d *database) bool {
+	clusterWide := func(d *database) bool {
 		return d.appearsAsOneServer() && c.server.hasVersion(clusterversion.ClusterLatency)
 	}
-	return c.inquire(cmd, "latency", everywhere, func(in *inquiry) {
+	return c.inquire(cmd, "latency", clusterWide, func(in *inquiry) {
 		in.ask(&inspect.Query{Latency: true}, func(reports []inspect.Report) {
 			events := latencyEvents(reports, names)
 			switch {
@@ -80,7 +80,7 @@ func resetLatency(in *inquiry, events []loopstall.Event) {
 	}
 	var w resp.Writer
 	w.Int(int64(len(events)))
-	in.change(q, w.B, nil)
+	in.applyChange(q, w.B, nil)
 }
 
 func writeLatencyHistory(w *resp.Writer, events []loopstall.Event) {

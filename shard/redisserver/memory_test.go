@@ -65,7 +65,7 @@ func TestLongListIsSentAsItsPartsArrive(t *testing.T) {
 func TestScriptCacheStaysWithinItsShare(t *testing.T) {
 	budget := membudget.New(membudget.Limits{Total: 16 << 20})
 	var cache scriptCache
-	cache.use(budget)
+	cache.setBudget(budget)
 	for i := range 100 {
 		cache.put(scriptID{table: "t", sha: [shaLength]byte{byte(i)}}, cachedScript{source: make([]byte, 100_000)})
 	}

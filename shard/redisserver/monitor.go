@@ -21,9 +21,9 @@ func init() { registerHandlers(map[string]handler{"monitor": {run: startMonitor}
 const (
 	// maxMonitors limits the monitors of a user on a server, because each polls all loops.
 	maxMonitors = 16
-	// A monitor polls after idlePoll, or after busyPoll if the previous poll has found commands.
-	idlePoll = 50 * time.Millisecond
-	busyPoll = 5 * time.Millisecond
+	// A monitor polls after idlePollInterval, or after busyPollInterval if the previous poll has found commands.
+	idlePollInterval = 50 * time.Millisecond
+	busyPollInterval = 5 * time.Millisecond
 	// rightsInterval is how often the permissions of a monitor are checked again.
 	rightsInterval = time.Second
 
@@ -37,15 +37,15 @@ var (
 
 // monitor shows a connection the commands of others. Package inspect describes the polls.
 type monitor struct {
-	conn       *Conn
-	id         int64 // not that of the client, whose next monitor may have other rights
-	everywhere bool
-	user       string
+	conn        *Conn
+	id          int64 // not that of the client, whose next monitor may have other rights
+	clusterWide bool
+	user        string
 	// readable is nil if the user may read everything. Otherwise it has the tables that are not
 	// known to be forbidden, with true for those that are known to be readable.
-	readable map[string]bool
-	received map[int64]int64 // see inspect.Watch; never modified
-	heardAt  map[int64]int64 // the loop time of each feed's latest report
+	readable     map[string]bool
+	received     map[int64]int64 // see inspect.Watch; never modified
+	lastReportAt map[int64]int64 // the loop time of each feed's latest report
 }
 
 func startMonitor(c *Conn, cmd *command) verdict {
@@ -53,9 +53,9 @@ func startMonitor(c *Conn, cmd *command) verdict {
 		c.replyEncoded(okReply)
 		return proceed
 	}
-	m, others := &monitor{conn: c, id: rand.Int64(), user: c.host.User(), heardAt: map[int64]int64{}}, 0
+	m, others := &monitor{conn: c, id: rand.Int64(), user: c.host.User(), lastReportAt: map[int64]int64{}}, 0
 	c.server.clients.each(func(s *clientState) {
-		if s.monitor && s.user == m.user {
+		if s.isMonitor && s.user == m.user {
 			others++
 		}
 	})
@@ -63,10 +63,10 @@ func startMonitor(c *Conn, cmd *command) verdict {
 		return verdict(fmt.Sprintf("ERR a user may have %d monitors on a server", maxMonitors))
 	}
 	return c.inquire(cmd, "monitor", (*database).appearsAsOneServer, func(in *inquiry) {
-		c.monitor, m.everywhere = m, in.everywhere
+		c.monitor, m.clusterWide = m, in.clusterWide
 		c.publishState()
-		begin := func() { m.poll(func() { in.answer(okReply) }) }
-		if !c.host.(broker).Restricted() {
+		begin := func() { m.poll(func() { in.sendReply(okReply) }) }
+		if !c.host.(pubSubHost).Restricted() {
 			begin()
 			return
 		}
@@ -75,9 +75,9 @@ func startMonitor(c *Conn, cmd *command) verdict {
 			m.readable[t.Name] = false
 		}
 		m.checkRights(func(failure []byte) {
-			if len(m.tables()) == 0 {
+			if len(m.readableTables()) == 0 {
 				c.monitor = nil
-				in.answer(failure)
+				in.sendReply(failure)
 				return
 			}
 			begin()
@@ -86,11 +86,11 @@ func startMonitor(c *Conn, cmd *command) verdict {
 	})
 }
 
-func (m *monitor) ended() bool {
+func (m *monitor) hasEnded() bool {
 	return m.conn.monitor != m || m.conn.closed || m.conn.closeReason != nil
 }
 
-func (m *monitor) tables() (names []string) {
+func (m *monitor) readableTables() (names []string) {
 	for name, readable := range m.readable {
 		if readable {
 			names = append(names, name)
@@ -129,8 +129,8 @@ func (m *monitor) checkRights(done func(failure []byte)) {
 func (m *monitor) keepCheckingRights() {
 	m.after(rightsInterval, func() {
 		m.checkRights(func([]byte) {
-			if len(m.tables()) == 0 && !m.ended() {
-				m.conn.subscriber().disconnect(errMonitorRevoked)
+			if len(m.readableTables()) == 0 && !m.hasEnded() {
+				m.conn.ensureSubscriber().disconnect(errMonitorRevoked)
 			}
 			m.keepCheckingRights()
 		})
@@ -140,7 +140,7 @@ func (m *monitor) keepCheckingRights() {
 // after calls fn later, unless the monitor has ended by then.
 func (m *monitor) after(d time.Duration, fn func()) {
 	m.conn.host.After(d, func() {
-		if !m.ended() {
+		if !m.hasEnded() {
 			fn()
 		}
 	})
@@ -150,31 +150,31 @@ func (m *monitor) after(d time.Duration, fn func()) {
 // is nil, before it shows the commands.
 func (m *monitor) poll(answered func()) {
 	c := m.conn
-	w := &inspect.Watch{Monitor: m.id, All: m.readable == nil, Tables: m.tables(), User: m.user, Received: m.received}
-	c.host.Inquire(&inspect.Query{Watch: w}, m.everywhere, func(reports []inspect.Report) {
+	w := &inspect.Watch{Monitor: m.id, All: m.readable == nil, Tables: m.readableTables(), User: m.user, Received: m.received}
+	c.host.Inquire(&inspect.Query{Watch: w}, m.clusterWide, func(reports []inspect.Report) {
 		if answered != nil {
 			answered()
 		}
 		switch {
-		case m.ended():
-		case c.host.User() != m.user || w.All && c.host.(broker).Restricted():
-			c.subscriber().disconnect(errMonitorRevoked)
+		case m.hasEnded():
+		case c.host.User() != m.user || w.All && c.host.(pubSubHost).Restricted():
+			c.ensureSubscriber().disconnect(errMonitorRevoked)
 		default:
-			m.after(m.show(reports), func() { m.poll(nil) })
+			m.after(m.sendLines(reports), func() { m.poll(nil) })
 		}
 	})
 }
 
-// show sends the commands of a poll to the client, and returns the pause before the next poll.
-func (m *monitor) show(reports []inspect.Report) (pause time.Duration) {
-	c, out := m.conn, m.conn.subscriber()
+// sendLines sends the commands of a poll to the client, and returns the pause before the next poll.
+func (m *monitor) sendLines(reports []inspect.Report) (pause time.Duration) {
+	c, out := m.conn, m.conn.ensureSubscriber()
 	if !c.replies.isEmpty() { // the loops keep the commands, which are thus not confirmed
-		return busyPoll
+		return busyPollInterval
 	}
-	lines, more, overrun := m.confirm(reports)
+	lines, more, overrun := m.acknowledgeFeeds(reports)
 	slices.SortStableFunc(lines, func(a, b inspect.Line) int { return cmp.Compare(a.At, b.At) })
 	for _, line := range lines {
-		if !out.takes(len(line.Text)) {
+		if !out.admitMessage(len(line.Text)) {
 			overrun = c.closeReason == nil
 			break
 		}
@@ -186,24 +186,24 @@ func (m *monitor) show(reports []inspect.Report) (pause time.Duration) {
 	case more:
 		return 0
 	case len(lines) > 0:
-		return busyPoll
+		return busyPollInterval
 	}
-	return idlePoll
+	return idlePollInterval
 }
 
-// confirm records that the feeds of some reports were received, and returns their contents.
-func (m *monitor) confirm(reports []inspect.Report) (lines []inspect.Line, more, overrun bool) {
+// acknowledgeFeeds records that the feeds of some reports were received, and returns their contents.
+func (m *monitor) acknowledgeFeeds(reports []inspect.Report) (lines []inspect.Line, more, overrun bool) {
 	now, received := m.conn.host.Now(), map[int64]int64{}
-	for id, at := range m.heardAt {
-		if now-at < int64(feedMemory) {
+	for id, at := range m.lastReportAt {
+		if now-at < int64(feedRetention) {
 			received[id] = m.received[id]
 		} else {
-			delete(m.heardAt, id)
+			delete(m.lastReportAt, id)
 		}
 	}
 	for i := range reports {
 		if f := reports[i].Feed; f != nil {
-			received[f.ID], m.heardAt[f.ID] = f.End, now
+			received[f.ID], m.lastReportAt[f.ID] = f.End, now
 			lines, more, overrun = append(lines, f.Lines...), more || f.More, overrun || f.Overrun
 		}
 	}
@@ -211,15 +211,15 @@ func (m *monitor) confirm(reports []inspect.Report) (lines []inspect.Line, more,
 	return lines, more, overrun
 }
 
-// feedMemory is how long a monitor remembers a feed that has fallen silent.
-const feedMemory = 20 * inspect.WatchLease
+// feedRetention is how long a monitor remembers a feed that has fallen silent.
+const feedRetention = 20 * inspect.WatchLease
 
-// unmonitored are the commands that MONITOR leaves out. Their arguments may be secrets.
-var unmonitored = []string{"acl", "config", "latency", "module", "monitor", "sentinel", "slowlog"}
+// unmonitoredCommands are the commands that MONITOR leaves out. Their arguments may be secrets.
+var unmonitoredCommands = []string{"acl", "config", "latency", "module", "monitor", "sentinel", "slowlog"}
 
-// record passes a command that the connection has accepted to the monitors.
-func (c *Conn) record(cmd *redis.Command, words [][]byte) {
-	if slices.Contains(unmonitored, cmd.Name) {
+// feedMonitors passes a command that the connection has accepted to the monitors.
+func (c *Conn) feedMonitors(cmd *redis.Command, words [][]byte) {
+	if slices.Contains(unmonitoredCommands, cmd.Name) {
 		return
 	}
 	origin := inspect.Origin{User: c.host.User()}

@@ -30,7 +30,7 @@ func TestMonitorQuotesAsRedisDoes(t *testing.T) {
 	c.last("set k " + strings.Repeat("v", maxMonitoredWord+7))
 	m.shows(`[1 client:2] "set" "k" "` + strings.Repeat("v", maxMonitoredWord) + `... (7 more bytes)"`)
 	c.last("del" + strings.Repeat(" k", maxMonitoredLine))
-	f.pass(2 * idlePoll)
+	f.pass(2 * idlePollInterval)
 	if len(m.out) > maxMonitoredLine+100 || !strings.HasSuffix(string(m.out), " more arguments)\"\r\n") {
 		t.Errorf("a line of %d bytes", len(m.out))
 	}

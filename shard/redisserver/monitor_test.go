@@ -16,7 +16,7 @@ var monitorTime = regexp.MustCompile(`(?m)^\+\d{10}\.\d{6} `)
 // shows checks the lines that a monitor gets next, without their times.
 func (c *fleetClient) shows(want ...string) {
 	c.t.Helper()
-	c.fleet.pass(2 * idlePoll)
+	c.fleet.pass(2 * idlePollInterval)
 	got := strings.Split(monitorTime.ReplaceAllString(string(c.out), ""), "\r\n")
 	c.out = nil
 	if !slices.Equal(got[:len(got)-1], want) {
@@ -42,13 +42,13 @@ func TestMonitorShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	ann.shows(`[1 client:3] "set" "shared" "1"`, `[1 client:4] "ping"`)
 
 	f.rights[[2]string{"ann", proto.LayoutSingle}] = 0
-	f.pass(rightsInterval + idlePoll)
+	f.pass(rightsInterval + idlePollInterval)
 	if ann.closed != errMonitorRevoked {
 		t.Errorf("the monitor without permissions was closed with %v", ann.closed)
 	}
 	f.connect(0, "ann").expect([][2]string{{"monitor", "^-NOPERM"}, {"client info", "flags=N"}})
 	admin.last("auth ann ann")
-	f.pass(2 * idlePoll)
+	f.pass(2 * idlePollInterval)
 	if admin.closed != errMonitorRevoked {
 		t.Errorf("the monitor with another login was closed with %v", admin.closed)
 	}
@@ -64,7 +64,7 @@ func TestMonitorOfAHalfClosedConnectionIsAnsweredAndEnds(t *testing.T) {
 		_, _, _ = c.conn.Data(encode("monitor"))
 		c.conn.PeerEnded()
 		c.conn.InputConsumed()
-		f.pass(idlePoll)
+		f.pass(idlePollInterval)
 		if string(c.out) != "+OK\r\n" || c.closed == nil {
 			t.Errorf("%s gets %q, and is closed with %v", user, c.out, c.closed)
 		}
@@ -110,7 +110,7 @@ func TestSlowMonitorIsDisconnectedAndKeepsNoMemory(t *testing.T) {
 	stuck, c := f.monitor(0, "admin"), f.connect(1, "ann")
 	stuck.out = make([]byte, maxUnsentMessages+1)
 	c.last("ping")
-	f.pass(2 * idlePoll)
+	f.pass(2 * idlePollInterval)
 	if stuck.closed != errSlowSubscriber {
 		t.Errorf("the monitor that does not read was closed with %v", stuck.closed)
 	}
@@ -118,7 +118,7 @@ func TestSlowMonitorIsDisconnectedAndKeepsNoMemory(t *testing.T) {
 
 	behind := f.monitor(0, "admin")
 	c.last(strings.Repeat("echo "+strings.Repeat("x", maxMonitoredWord)+";", 2100) + "ping")
-	f.pass(2 * idlePoll)
+	f.pass(2 * idlePollInterval)
 	if behind.closed != errSlowMonitor {
 		t.Errorf("the monitor that has missed commands was closed with %v", behind.closed)
 	}

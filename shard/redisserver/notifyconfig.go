@@ -21,15 +21,15 @@ const (
 	settingDelayedReply = "-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"
 )
 
-// tableConfigurer is a Host that can change the settings of tables.
-type tableConfigurer interface {
+// configuringHost is a Host that can change the settings of tables.
+type configuringHost interface {
 	// Configure changes a setting if the client may. It calls done on the loop, with an error
 	// whose text is an error reply.
 	Configure(table, key, value string, done func(error))
 }
 
-// configure runs or queues CONFIG.
-func configure(c *Conn, cmd *command) verdict {
+// runConfig runs or queues CONFIG.
+func runConfig(c *Conn, cmd *command) verdict {
 	words := cmd.words
 	sub := strings.ToLower(string(words[1]))
 	sets := sub == "set" && len(words) == 4 && strings.EqualFold(string(words[2]), notifyParameter)
@@ -67,10 +67,10 @@ func getNotifications(c *Conn, words [][]byte) {
 
 // settingChange is a CONFIG SET under way.
 type settingChange struct {
-	conn    *Conn
-	letters string
-	until   int64 // 0 until the first partition has answered
-	reply   func([]byte)
+	conn         *Conn
+	eventClasses string
+	deadline     int64 // 0 until the first partition has answered
+	reply        func([]byte)
 }
 
 // setNotifications changes the setting unless the table has that value, and replies when all
@@ -81,16 +81,16 @@ func setNotifications(c *Conn, cmd *command) verdict {
 		return "ERR CONFIG SET failed (possibly related to argument '" + notifyParameter +
 			"') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
 	}
-	s := &settingChange{conn: c, letters: classes.String(), reply: c.replyLater()}
-	s.ask(0, func(has bool) {
-		s.until = c.host.Now() + int64(2*c.server.Limits.Reply)
+	s := &settingChange{conn: c, eventClasses: classes.String(), reply: c.replyLater()}
+	s.queryPartition(0, func(has bool) {
+		s.deadline = c.host.Now() + int64(2*c.server.Limits.Reply)
 		if has {
-			s.await(0)
+			s.awaitPartitions(0)
 			return
 		}
-		c.host.(tableConfigurer).Configure(c.db.table.Name, redis.EnvNotifications, s.letters, func(err error) {
+		c.host.(configuringHost).Configure(c.db.table.Name, redis.EnvNotifications, s.eventClasses, func(err error) {
 			if err == nil {
-				s.await(0)
+				s.awaitPartitions(0)
 				return
 			}
 			s.reply(c.refusalReply(cmd, verdict(err.Error())))
@@ -99,28 +99,28 @@ func setNotifications(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// await replies when the partitions from part on have the value.
-func (s *settingChange) await(partition int32) {
+// awaitPartitions replies when the partitions from part on have the value.
+func (s *settingChange) awaitPartitions(partition int32) {
 	c := s.conn
 	if m := c.db.table.View().Map; m != nil && int(partition) >= len(m.Entries) {
 		s.reply(okReply)
 		return
 	}
-	s.ask(partition, func(has bool) {
+	s.queryPartition(partition, func(has bool) {
 		switch {
 		case has:
-			s.await(partition + 1)
-		case c.host.Now() > s.until:
+			s.awaitPartitions(partition + 1)
+		case c.host.Now() > s.deadline:
 			s.reply([]byte(settingDelayedReply))
 		default:
-			c.host.After(settingPause, func() { s.await(partition) })
+			c.host.After(settingPause, func() { s.awaitPartitions(partition) })
 		}
 	})
 }
 
-// ask finds out whether a partition has the value, or replies with an error. done may send further
+// queryPartition finds out whether a partition has the value, or replies with an error. done may send further
 // requests.
-func (s *settingChange) ask(partition int32, done func(has bool)) {
+func (s *settingChange) queryPartition(partition int32, done func(has bool)) {
 	c := s.conn
 	if c.closed {
 		return
@@ -135,16 +135,16 @@ func (s *settingChange) ask(partition int32, done func(has bool)) {
 		if failure == nil && !letters.IsString() {
 			failure = errorText(proto.ErrHandlerNotFound)
 		}
-		if s.until != 0 && string(failure) == timedOutReply { // which would mean "not executed"
+		if s.deadline != 0 && string(failure) == timedOutReply { // which would mean "not executed"
 			failure = []byte(settingDelayedReply)
 		}
-		has := string(letters.Text) == s.letters
+		has := string(letters.Text) == s.eventClasses
 		c.host.After(0, func() {
 			switch {
 			case failure == nil:
 				done(has)
-			case partition > 0 && bytes.Equal(failure, errorText(proto.ErrObjectNotFound)) && c.host.Now() <= s.until:
-				s.await(0) // a merge has replaced the table by one with fewer partitions
+			case partition > 0 && bytes.Equal(failure, errorText(proto.ErrObjectNotFound)) && c.host.Now() <= s.deadline:
+				s.awaitPartitions(0) // a merge has replaced the table by one with fewer partitions
 			default:
 				s.reply(failure)
 			}

@@ -30,28 +30,28 @@ var (
 
 // outbox accounts for the messages that a subscriber has not read.
 type outbox struct {
-	held      []heldMessage // queued behind replies, oldest first
-	heldBytes int
+	queued      []queuedMessage // queued behind replies, oldest first
+	queuedBytes int
 
-	memory   membudget.Account
-	watched  bool  // the timer of watchOutbox is set
-	readAt   int64 // when the reservation began or last shrank
-	lagging  bool
-	laggedAt int64
+	memory     membudget.Account
+	timerSet   bool  // the timer of scheduleOutboxCheck is set
+	lastReadAt int64 // when the reservation began or last shrank
+	isLagging  bool
+	lagStart   int64
 }
 
-type heldMessage struct {
-	answer uint64
-	size   int
+type queuedMessage struct {
+	replyNumber uint64
+	size        int
 }
 
-// unread returns the size of the output that the client has yet to read.
-func (s *subscriber) unread() int {
-	for len(s.held) > 0 && s.held[0].answer < s.conn.replies.headNumber {
-		s.heldBytes, s.held = s.heldBytes-s.held[0].size, s.held[1:]
+// unreadBytes returns the size of the output that the client has yet to read.
+func (s *subscriber) unreadBytes() int {
+	for len(s.queued) > 0 && s.queued[0].replyNumber < s.conn.replies.headNumber {
+		s.queuedBytes, s.queued = s.queuedBytes-s.queued[0].size, s.queued[1:]
 	}
-	bytes := s.Unsent() + s.heldBytes
-	s.lagging = s.lagging && bytes >= outboxStep
+	bytes := s.Unsent() + s.queuedBytes
+	s.isLagging = s.isLagging && bytes >= outboxStep
 	return bytes
 }
 
@@ -66,27 +66,27 @@ func (s *subscriber) reserve(bytes int) bool {
 	}
 	s.Pushed(bytes)
 	if bytes < before || before == 0 {
-		s.readAt = s.conn.host.Now()
+		s.lastReadAt = s.conn.host.Now()
 	}
-	s.watchOutbox()
+	s.scheduleOutboxCheck()
 	return true
 }
 
-func (s *subscriber) watchOutbox() {
-	if s.watched || s.memory.Held() == 0 {
+func (s *subscriber) scheduleOutboxCheck() {
+	if s.timerSet || s.memory.Held() == 0 {
 		return
 	}
-	s.watched = true
+	s.timerSet = true
 	s.conn.host.After(outboxInterval, func() {
-		s.watched = false
+		s.timerSet = false
 		if s.conn.closed || s.conn.closeReason != nil {
 			return
 		}
-		s.reserve(s.unread())
-		if s.conn.host.Now()-s.readAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.memory.Crowds() {
+		s.reserve(s.unreadBytes())
+		if s.conn.host.Now()-s.lastReadAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.memory.Crowds() {
 			s.disconnect(errOutboxMemory)
 		}
-		s.watchOutbox()
+		s.scheduleOutboxCheck()
 	})
 }
 
@@ -95,21 +95,21 @@ func (s *subscriber) Ready(size int) bool {
 	if s.conn.closeReason != nil {
 		return true
 	}
-	unread, now := s.unread(), s.conn.host.Now()
-	if !s.lagging && unread >= lagBytes {
-		s.lagging, s.laggedAt = true, now
+	unread, now := s.unreadBytes(), s.conn.host.Now()
+	if !s.isLagging && unread >= lagBytes {
+		s.isLagging, s.lagStart = true, now
 	}
 	// Held messages may follow the reply to the client's own PUBLISH, which waits for this one.
-	if s.lagging {
-		return now-s.laggedAt >= int64(pubsub.MaxLag) || s.heldBytes > 0
+	if s.isLagging {
+		return now-s.lagStart >= int64(pubsub.MaxLag) || s.queuedBytes > 0
 	}
 	return s.reserve(unread + size)
 }
 
-// takes reports whether a message may be added to the output. A subscriber that is too slow for it
+// admitMessage reports whether a message may be added to the output. A subscriber that is too slow for it
 // is disconnected.
-func (s *subscriber) takes(size int) bool {
-	switch unread := s.unread(); {
+func (s *subscriber) admitMessage(size int) bool {
+	switch unread := s.unreadBytes(); {
 	case s.conn.closeReason != nil:
 	case unread > maxUnsentMessages:
 		s.disconnect(errSlowSubscriber)

@@ -15,15 +15,15 @@ import (
 // argument of GEOADD and its relatives is ignored. This file has the commands that read points;
 // pointwrites.go has those that change them.
 
-// points executes the commands of a connection on a geo table, one at a time.
-type points struct {
-	conn  *Conn
-	tasks []*task // of the current command
-	done  func()  // sends its reply
+// geoExecutor executes the commands of a connection on a geo table, one at a time.
+type geoExecutor struct {
+	conn      *Conn
+	tasks     []*geoTask // of the current command
+	sendReply func()     // sends its reply
 }
 
 // read replies with the output of query, or with its error.
-func (p *points) read(query func(*geoindex.Tables, *resp.Writer) error) verdict {
+func (p *geoExecutor) read(query func(*geoindex.Tables, *resp.Writer) error) verdict {
 	w := p.conn.newReply(nil)
 	p.runTasks(1, p.conn.host.Now()+int64(p.conn.server.Limits.Reply), func(t *geoindex.Tables) {
 		if err := query(t, &w); err != nil {
@@ -34,7 +34,7 @@ func (p *points) read(query func(*geoindex.Tables, *resp.Writer) error) verdict 
 }
 
 func errorReply(err error) []byte {
-	var text replyError
+	var text encodedError
 	if errors.As(err, &text) {
 		return text
 	}
@@ -57,15 +57,15 @@ func valuesOf(t *geoindex.Tables, members ...[]byte) ([][]byte, error) {
 	return t.Values(keys...)
 }
 
-func (p *points) positions(_ *redis.Command, words [][]byte) verdict {
-	return p.each(words[2:], redis.OfPoints.AppendPoint)
+func (p *geoExecutor) positions(_ *redis.Command, words [][]byte) verdict {
+	return p.replyForEachMember(words[2:], redis.OfPoints.AppendPoint)
 }
 
-func (p *points) hashes(_ *redis.Command, words [][]byte) verdict {
-	return p.each(words[2:], func(w *resp.Writer, at geoindex.Point) { w.Text(redis.GeoHash(at)) })
+func (p *geoExecutor) hashes(_ *redis.Command, words [][]byte) verdict {
+	return p.replyForEachMember(words[2:], func(w *resp.Writer, at geoindex.Point) { w.Text(redis.GeoHash(at)) })
 }
 
-func (p *points) each(members [][]byte, tell func(*resp.Writer, geoindex.Point)) verdict {
+func (p *geoExecutor) replyForEachMember(members [][]byte, write func(*resp.Writer, geoindex.Point)) verdict {
 	return p.read(func(t *geoindex.Tables, w *resp.Writer) error {
 		w.Array(len(members))
 		for some := range slices.Chunk(members, geoindex.Batch) {
@@ -75,7 +75,7 @@ func (p *points) each(members [][]byte, tell func(*resp.Writer, geoindex.Point))
 			}
 			for _, value := range values {
 				if at, ok := t.Position(value); ok {
-					tell(w, at)
+					write(w, at)
 				} else {
 					w.Null()
 				}
@@ -85,7 +85,7 @@ func (p *points) each(members [][]byte, tell func(*resp.Writer, geoindex.Point))
 	})
 }
 
-func (p *points) distance(_ *redis.Command, words [][]byte) verdict {
+func (p *geoExecutor) distance(_ *redis.Command, words [][]byte) verdict {
 	metres, problem := redis.OfPoints.DistUnit(words)
 	if problem != "" {
 		return verdict(problem)
@@ -111,7 +111,7 @@ func (p *points) distance(_ *redis.Command, words [][]byte) verdict {
 
 var errNoMember = errors.New("not found")
 
-func (p *points) search(cmd *redis.Command, words [][]byte) verdict {
+func (p *geoExecutor) search(cmd *redis.Command, words [][]byte) verdict {
 	q, problem := redis.OfPoints.ReadGeoQuery(cmd, words)
 	if problem == "" && q.Store != nil {
 		problem = "ERR results cannot be stored in a table of points, see redis.geo"

@@ -12,11 +12,11 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// writers is the number of points that a command changes concurrently.
-const writers = 16
+// maxGeoWriters is the number of points that a command changes concurrently.
+const maxGeoWriters = 16
 
 // writeStrings executes a command that may move a point or prolong its life, key by key.
-func (p *points) writeStrings(cmd *redis.Command, words [][]byte) verdict {
+func (p *geoExecutor) writeStrings(cmd *redis.Command, words [][]byte) verdict {
 	if cmd.Split != redis.Whole && (len(words)-1)%cmd.Keys.Step != 0 {
 		return verdict(cmd.ArityError(words[0]))
 	}
@@ -41,7 +41,7 @@ func (p *points) writeStrings(cmd *redis.Command, words [][]byte) verdict {
 
 // add executes GEOADD. Without options it behaves like the Apache Pegasus Redis proxy: it
 // skips invalid positions and counts all others.
-func (p *points) add(_ *redis.Command, words [][]byte) verdict {
+func (p *geoExecutor) add(_ *redis.Command, words [][]byte) verdict {
 	a, ok := redis.ReadGeoAdd(words)
 	plain := len(a.Places) == len(words)-2
 	switch {
@@ -73,7 +73,7 @@ func (p *points) add(_ *redis.Command, words [][]byte) verdict {
 		case err != nil:
 			return err
 		case reply[0] == '-':
-			return replyError(reply)
+			return encodedError(reply)
 		case reply[0] == '+' && (plain || old == nil || a.CH && !bytes.Equal(old, sets[i][2])):
 			count++
 		}
@@ -83,9 +83,9 @@ func (p *points) add(_ *redis.Command, words [][]byte) verdict {
 
 // writeAll calls write for each single-key command, in order for the same key. The first error
 // stops it and replaces the reply.
-func (p *points) writeAll(commands [][][]byte, write func(t *geoindex.Tables, i int) error, reply func() []byte) verdict {
+func (p *geoExecutor) writeAll(commands [][][]byte, write func(t *geoindex.Tables, i int) error, reply func() []byte) verdict {
 	var failed error
-	lanes := make([][]int, min(writers, max(len(commands), 1)))
+	lanes := make([][]int, min(maxGeoWriters, max(len(commands), 1)))
 	for i, words := range commands {
 		if len(words[1]) > engine.MaxHashKeyLen {
 			failed = errLongKey
@@ -112,7 +112,7 @@ func (p *points) writeAll(commands [][][]byte, write func(t *geoindex.Tables, i 
 
 // writeString has the key's primary execute a command after the index has been prepared for the
 // result. It returns the previous string and the reply.
-func (p *points) writeString(t *geoindex.Tables, words [][]byte, rule redis.PointRule) (was, reply []byte, err error) {
+func (p *geoExecutor) writeString(t *geoindex.Tables, words [][]byte, rule redis.PointRule) (was, reply []byte, err error) {
 	key := redis.StringKey(words[1])
 	next := func(old []byte) []byte {
 		switch rule {

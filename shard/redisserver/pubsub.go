@@ -16,8 +16,8 @@ import (
 
 // The subscriber's side of Pub/Sub; see package pubsub. PUBLISH is a data command.
 
-// broker is a Host that supports Pub/Sub.
-type broker interface {
+// pubSubHost is a Host that supports Pub/Sub.
+type pubSubHost interface {
 	// Hub returns the subscriptions of the connection's loop.
 	Hub() *pubsub.Hub
 	Broadcast(*pubsub.Request, func(*pubsub.Result))
@@ -44,20 +44,20 @@ var errRevoked = errors.New("the subscriber may no longer read its table")
 // subscriber holds the subscriptions of a connection. It implements pubsub.Client.
 type subscriber struct {
 	pubsub.Subscriber
-	broker
+	pubSubHost
 	conn *Conn
 	outbox
 }
 
-func (c *Conn) subscriber() *subscriber {
-	if c.subscribed == nil {
-		s := &subscriber{conn: c, broker: c.host.(broker)}
+func (c *Conn) ensureSubscriber() *subscriber {
+	if c.subscriber == nil {
+		s := &subscriber{conn: c, pubSubHost: c.host.(pubSubHost)}
 		s.Client, s.Hub().Databases = s, c.server.Tables
 		s.Memory = c.server.Memory.Account(membudget.Subscribers, c.owner)
 		s.memory = s.Memory
-		c.subscribed = s
+		c.subscriber = s
 	}
-	return c.subscribed
+	return c.subscriber
 }
 
 // counts returns the number of subscriptions of each kind. s may be nil.
@@ -84,15 +84,17 @@ func (s *subscriber) clear() {
 	}
 }
 
-// restricts reports whether the connection is limited to the commands about subscriptions. s may be
+// restrictsCommands reports whether the connection is limited to the commands about subscriptions. s may be
 // nil.
-func (s *subscriber) restricts() bool {
+func (s *subscriber) restrictsCommands() bool {
 	channels, patterns, shards := s.counts()
 	return channels+patterns+shards > 0 && !s.conn.v3
 }
 
 func subscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
-	return func(c *Conn, cmd *command) verdict { return c.subscriber().subscribe(kind, texts(cmd.words[1:])) }
+	return func(c *Conn, cmd *command) verdict {
+		return c.ensureSubscriber().subscribe(kind, toStrings(cmd.words[1:]))
+	}
 }
 
 // unsubscribe has effects, so its confirmations cannot be refused. Their memory is that of a large
@@ -100,7 +102,7 @@ func subscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
 func unsubscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		w := resp.Writer{V3: c.v3}
-		c.subscriber().unsubscribe(kind, texts(cmd.words[1:]), &w)
+		c.ensureSubscriber().unsubscribe(kind, toStrings(cmd.words[1:]), &w)
 		c.replyEncoded(w.B)
 		return proceed
 	}
@@ -125,12 +127,12 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 		w := resp.Writer{V3: c.v3}
 		for _, name := range names {
 			s.Hub().Subscribe(&s.Subscriber, kind, name, c.db.table.Name)
-			s.confirm(&w, kind, subscriptionNames[kind].subscribe, &name)
+			s.writeConfirmation(&w, kind, subscriptionNames[kind].subscribe, &name)
 		}
 		reply(w.B)
 		c.announceMissedSwitch()
 	}
-	if c.onSentinelPort || c.server.Sentinel.covers(kind, names) {
+	if c.onSentinelPort || c.server.Sentinel.coversSubscription(kind, names) {
 		answer(nil, c.replyLater())
 	} else {
 		c.withReadPermission(answer)
@@ -143,15 +145,15 @@ func (s *subscriber) unsubscribe(kind pubsub.Kind, names []string, w *resp.Write
 		names = s.Names(kind)
 	}
 	if len(names) == 0 {
-		s.confirm(w, kind, subscriptionNames[kind].unsubscribe, nil)
+		s.writeConfirmation(w, kind, subscriptionNames[kind].unsubscribe, nil)
 	}
 	for _, name := range names {
 		s.Hub().Unsubscribe(&s.Subscriber, kind, name)
-		s.confirm(w, kind, subscriptionNames[kind].unsubscribe, &name)
+		s.writeConfirmation(w, kind, subscriptionNames[kind].unsubscribe, &name)
 	}
 }
 
-func texts(words [][]byte) []string {
+func toStrings(words [][]byte) []string {
 	out := make([]string, len(words))
 	for i, word := range words {
 		out[i] = string(word)
@@ -159,8 +161,8 @@ func texts(words [][]byte) []string {
 	return out
 }
 
-// confirm writes the confirmation of a change of subscriptions. name is nil if there was none.
-func (s *subscriber) confirm(w *resp.Writer, kind pubsub.Kind, command string, name *string) {
+// writeConfirmation writes the confirmation of a change of subscriptions. name is nil if there was none.
+func (s *subscriber) writeConfirmation(w *resp.Writer, kind pubsub.Kind, command string, name *string) {
 	beginPush(w, 3)
 	w.Text(command)
 	if name != nil {
@@ -187,14 +189,14 @@ func beginPush(w *resp.Writer, n int) {
 
 // Deliver implements pubsub.Client.
 func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []byte) bool {
-	return !s.conn.server.Sentinel.reserves(channel) && s.push(kind, name, channel, payload)
+	return !s.conn.server.Sentinel.reservesChannel(channel) && s.push(kind, name, channel, payload)
 }
 
 // push sends a message and reports whether the client took it. The message follows the replies to
 // earlier commands, such as the client's own PUBLISH, unless the connection is blocked.
 func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte) bool {
 	c := s.conn
-	if !s.takes(len(name) + len(channel) + len(payload)) {
+	if !s.admitMessage(len(name) + len(channel) + len(payload)) {
 		return false
 	}
 	w, now := resp.Writer{V3: c.v3}, c.replies.isEmpty() || c.blocked != nil
@@ -214,8 +216,8 @@ func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte
 	if now {
 		c.host.SetOut(w.B)
 	} else {
-		s.held = append(s.held, heldMessage{c.replies.add(pendingReply{text: w.B}), len(w.B)})
-		s.heldBytes += len(w.B)
+		s.queued = append(s.queued, queuedMessage{c.replies.add(pendingReply{text: w.B}), len(w.B)})
+		s.queuedBytes += len(w.B)
 	}
 	return true
 }
@@ -231,7 +233,7 @@ func (s *subscriber) disconnect(why error) {
 // checkChannel refuses a message that would pass for a Sentinel event or a notification of another
 // table. Such a message is dropped anyway, but then the publisher cannot be told why.
 func checkChannel(c *Conn, cmd *command) verdict {
-	if c.server.Sentinel.reserves(cmd.words[1]) {
+	if c.server.Sentinel.reservesChannel(cmd.words[1]) {
 		return "NOPERM this channel is reserved for Sentinel events"
 	}
 	if pubsub.Databases(c.server.Tables).Forged(cmd.words[1], c.db.table.Name) {
@@ -245,7 +247,7 @@ func checkChannel(c *Conn, cmd *command) verdict {
 // the connection processes no other command until then.
 func (c *Conn) withReadPermission(answer func(failure []byte, reply func([]byte))) {
 	reply := c.replyLater()
-	if !c.host.(broker).Restricted() {
+	if !c.host.(pubSubHost).Restricted() {
 		answer(nil, reply)
 		return
 	}
@@ -276,7 +278,7 @@ func queryPubSub(c *Conn, cmd *command) verdict {
 }
 
 func parsePubSub(words [][]byte) (*pubsub.Query, verdict) {
-	sub, args := strings.ToLower(string(words[1])), texts(words[2:])
+	sub, args := strings.ToLower(string(words[1])), toStrings(words[2:])
 	q := &pubsub.Query{Pattern: "*"}
 	if strings.HasPrefix(sub, "shard") {
 		q.Kind = pubsub.ShardChannel
@@ -304,7 +306,7 @@ func parsePubSub(words [][]byte) (*pubsub.Query, verdict) {
 
 // broadcastQuery asks all servers, for a client that may read its table.
 func (c *Conn) broadcastQuery(q *pubsub.Query, reply func([]byte)) {
-	host, req := c.host.(broker), &pubsub.Request{Query: q}
+	host, req := c.host.(pubSubHost), &pubsub.Request{Query: q}
 	if host.Restricted() {
 		req.Table = c.db.table.Name
 	}

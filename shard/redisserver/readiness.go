@@ -40,4 +40,4 @@ func (s *Server) loadingFlag() int {
 }
 
 // Age returns how long the connection has been open.
-func (c *Conn) Age() time.Duration { return time.Since(processStart) - c.published.state.opened }
+func (c *Conn) Age() time.Duration { return time.Since(processStart) - c.published.state.openedAt }

@@ -6,8 +6,8 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// auditor is a Host that keeps an audit log. The outcomes are those of package audit.
-type auditor interface {
+// auditingHost is a Host that keeps an audit log. The outcomes are those of package audit.
+type auditingHost interface {
 	Audit(command, table, outcome string)
 }
 
@@ -15,7 +15,7 @@ type auditor interface {
 // that the port decides passes here, so a new one needs only the right error code. Primaries and
 // logins audit theirs.
 func (c *Conn) refusalReply(cmd *command, v verdict) []byte {
-	a, audits := c.host.(auditor)
+	a, audits := c.host.(auditingHost)
 	if audits && v.isPermissionDenial() {
 		action, targets := c.auditRecord(cmd)
 		for _, target := range targets {
@@ -47,7 +47,7 @@ func (c *Conn) auditRecord(cmd *command) (action string, targets []string) {
 		}
 		return "FLUSHDB", targets
 	case cmd.Name == "client" && isSubcommand(cmd.words, "kill"):
-		action, target = "CLIENT KILL", strings.Join(texts(cmd.words[2:]), " ")
+		action, target = "CLIENT KILL", strings.Join(toStrings(cmd.words[2:]), " ")
 	case cmd.Name == "config", cmd.Name == "latency":
 		action += " " + strings.ToUpper(string(cmd.words[1]))
 	}

@@ -50,7 +50,7 @@ type pendingReply struct {
 	bytes        int // of text and parts, as reported to Host.Queued
 
 	isMuted         bool // see replyMode
-	mayDeliverJob   bool // see cache.delays
+	mayDeliverJob   bool // see trackingState.delayForInvalidations
 	isCrossTagWrite bool // see markCrossTagWrite
 
 	hasFailedPart bool // a part is an error

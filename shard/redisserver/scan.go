@@ -78,7 +78,7 @@ func scan(c *Conn, cmd *command) verdict {
 			if n < 1 {
 				return "ERR syntax error"
 			}
-			count = min(n, maxScan)
+			count = min(n, maxScanCount)
 		default:
 			return "ERR syntax error"
 		}
@@ -89,7 +89,7 @@ func scan(c *Conn, cmd *command) verdict {
 	}
 	step := &scanStep{conn: c, cursor: cursor, args: cloneWords([][]byte{strconv.AppendInt(nil, count, 10), pattern, kind})}
 	step.call = c.preparePartitionCall(c.replies.reserve(), 0, false)
-	step.call.beforeAttempt, step.call.convertReply = step.aim, step.turn
+	step.call.beforeAttempt, step.call.convertReply = step.beforeAttempt, step.convertReply
 	c.calls.startExclusive(step.call)
 	return proceed
 }
@@ -102,10 +102,10 @@ type scanStep struct {
 	args   [][]byte // of keystore.KeyScan, after the position
 
 	// These describe the latest attempt.
-	routes *route.Map
-	mask   uint64
-	part   int32
-	ended  bool // it was not sent, because no partition is left
+	routeMap   *route.Map
+	mask       uint64
+	partition  int32
+	isComplete bool // it was not sent, because no partition is left
 }
 
 // cursorMask returns the mask of the cursors for a map. Servers of earlier releases use none.
@@ -118,17 +118,17 @@ func (s *Server) cursorMask(m *route.Map) uint64 {
 	return binary.BigEndian.Uint64(sum[:]) >> (64 - keystore.CursorBits)
 }
 
-func (s *scanStep) aim(m *route.Map) (reply []byte) {
+func (s *scanStep) beforeAttempt(m *route.Map) (reply []byte) {
 	c := s.conn
-	s.routes, s.mask = m, c.server.cursorMask(m)
+	s.routeMap, s.mask = m, c.server.cursorMask(m)
 	part, id := s.cursor>>keystore.CursorBits, s.cursor%(1<<keystore.CursorBits)^s.mask
 	if s.cursor == 0 || part >= uint64(len(m.Entries)) {
 		part, id = 0, 0
 	}
 	// A started partition is finished even if it has moved.
-	s.part = int32(part)
+	s.partition = int32(part)
 	if id == 0 {
-		if s.part, s.ended = s.nextListed(s.part); s.ended {
+		if s.partition, s.isComplete = s.nextCoveredPartition(s.partition); s.isComplete {
 			return []byte("*2\r\n$1\r\n0\r\n*0\r\n")
 		}
 	}
@@ -140,20 +140,20 @@ func (s *scanStep) aim(m *route.Map) (reply []byte) {
 	default:
 		name, from = redis.KeyScanResume, strconv.AppendUint(nil, id, 10)
 	}
-	if s.unfinished() {
+	if s.isUnfinishedChild() {
 		args = slices.Concat([][]byte{[]byte("1")}, args[1:])
 	}
-	c.routeToShare(s.call, m, m.Share(s.part), append([][]byte{[]byte(name), from}, args...)...)
+	c.routeToShare(s.call, m, m.Share(s.partition), append([][]byte{[]byte(name), from}, args...)...)
 	return nil
 }
 
-// unfinished reports whether the partition is the child of a split that its parent still serves.
+// isUnfinishedChild reports whether the partition is the child of a split that its parent still serves.
 // The request then only confirms that, so that the scan of the parent has covered the child.
-func (s *scanStep) unfinished() bool { return s.routes.Entries[s.part].Ballot < 0 }
+func (s *scanStep) isUnfinishedChild() bool { return s.routeMap.Entries[s.partition].Ballot < 0 }
 
-// nextListed returns the first partition from an index on whose keys this server lists.
-func (s *scanStep) nextListed(from int32) (partition int32, none bool) {
-	for m := s.routes; int(from) < len(m.Entries); from++ {
+// nextCoveredPartition returns the first partition from an index on whose keys this server lists.
+func (s *scanStep) nextCoveredPartition(from int32) (partition int32, none bool) {
+	for m := s.routeMap; int(from) < len(m.Entries); from++ {
 		if s.conn.server.coversPartition(s.call.table, m, m.Partition(uint64(from))) {
 			return from, false
 		}
@@ -161,21 +161,21 @@ func (s *scanStep) nextListed(from int32) (partition int32, none bool) {
 	return 0, true
 }
 
-func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
+func (s *scanStep) convertReply(_ *Call, text []byte) ([]byte, bool) {
 	if string(text) == redis.UnknownPosition {
 		s.cursor = 0
 		return nil, false
 	}
 	next, rest, n, ok := cutPage(text)
-	if !ok || s.ended {
+	if !ok || s.isComplete {
 		return text, true
 	}
-	if s.unfinished() {
+	if s.isUnfinishedChild() {
 		next, rest, n = nil, nil, 0
 	}
-	partition, none, cursor := s.part, false, uint64(0)
+	partition, none, cursor := s.partition, false, uint64(0)
 	if len(next) == 0 {
-		partition, none = s.nextListed(partition + 1)
+		partition, none = s.nextCoveredPartition(partition + 1)
 	}
 	if !none {
 		cursor = uint64(partition)<<keystore.CursorBits | s.conn.server.keyCursors.Put(next) ^ s.mask
@@ -187,22 +187,22 @@ func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
 	return append(w.B, rest...), true
 }
 
-// maxScan limits the keys that one step of a scan examines.
-const maxScan = 10_000
+// maxScanCount limits the keys that one step of a scan examines.
+const maxScanCount = 10_000
 
 const tooManyKeysReply = "-ERR there are more keys than a reply may have; use SCAN\r\n"
 
 func keys(c *Conn, cmd *command) verdict {
 	var found resp.Writer
 	var total int
-	count, pattern := strconv.AppendInt(nil, maxScan, 10), bytes.Clone(redis.ScanPattern(cmd.words[1]))
+	count, pattern := strconv.AppendInt(nil, maxScanCount, 10), bytes.Clone(redis.ScanPattern(cmd.words[1]))
 	c.calls.startExclusive(c.prepareWalk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
 			found, total = c.newReply(nil), 0
 			return c.db.coveredPartitions(m)
 		},
 		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, pattern, nil} },
-		take: func(text []byte) (next, reply []byte) {
+		handleReply: func(text []byte) (next, reply []byte) {
 			next, rest, n, ok := cutPage(text)
 			total += n
 			if !ok {
@@ -217,7 +217,7 @@ func keys(c *Conn, cmd *command) verdict {
 			}
 			return next, nil
 		},
-		end: func() []byte {
+		finalReply: func() []byte {
 			var w resp.Writer
 			w.Array(total)
 			return append(w.B, found.B...)
@@ -244,7 +244,7 @@ func randomkey(c *Conn, _ *command) verdict {
 			}
 			return [][]byte{[]byte(keystore.KeyScan), from, count, nil, nil}
 		},
-		take: func(text []byte) (next, reply []byte) {
+		handleReply: func(text []byte) (next, reply []byte) {
 			next, rest, n, ok := cutPage(text)
 			if !ok {
 				return nil, text
@@ -257,7 +257,7 @@ func randomkey(c *Conn, _ *command) verdict {
 			}
 			return next, nil
 		},
-		end: func() []byte {
+		finalReply: func() []byte {
 			w := resp.Writer{V3: c.v3}
 			w.Null()
 			return w.B

@@ -24,19 +24,19 @@ type scriptID struct {
 }
 
 type cachedScript struct {
-	source []byte
-	until  int64 // end of the lease, see scriptCache.now
-	// local marks a script that could not be stored, usually because its user may only read.
-	local bool
-	asks  bool   // see mayAsk
-	sha   string // of the source, if it is a library
+	source   []byte
+	leaseEnd int64 // end of the lease, see scriptCache.now
+	// isLocalOnly marks a script that could not be stored, usually because its user may only read.
+	isLocalOnly bool
+	mayAsk      bool   // see questionPattern
+	sha         string // of the source, if it is a library
 }
 
 func newCachedScript(source []byte, until int64) cachedScript {
-	return cachedScript{source: source, until: until, asks: mayAsk.Match(source)}
+	return cachedScript{source: source, leaseEnd: until, mayAsk: questionPattern.Match(source)}
 }
 
-func (e cachedScript) result() scriptResult { return scriptResult{text: e.source, asks: e.asks} }
+func (e cachedScript) result() scriptResult { return scriptResult{text: e.source, mayAsk: e.mayAsk} }
 
 const (
 	shaLength = 40
@@ -63,8 +63,8 @@ func (s *scriptCache) get(id scriptID) (entry cachedScript, ok bool) {
 	return entry, ok
 }
 
-// use gives the cache its share of a budget, which may be nil. Only the first call has an effect.
-func (s *scriptCache) use(b *membudget.Budget) {
+// setBudget gives the cache its share of a budget, which may be nil. Only the first call has an effect.
+func (s *scriptCache) setBudget(b *membudget.Budget) {
 	s.once.Do(func() {
 		s.memory, s.limit = b.Account(membudget.Scripts, nil), maxCachedScriptBytes
 		if b != nil {
@@ -117,5 +117,5 @@ func (s *scriptCache) flush(table string) {
 // scriptResult is the source of a script or the reply to SCRIPT, or else an error reply.
 type scriptResult struct {
 	text, failure []byte
-	asks          bool // see mayAsk
+	mayAsk        bool // see questionPattern
 }

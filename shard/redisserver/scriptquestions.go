@@ -15,15 +15,15 @@ import (
 
 // scriptUse describes the scripts and functions of a command or transaction.
 type scriptUse struct {
-	runs      bool                // it runs a script or function
-	asks      bool                // a question is expected
-	changes   bool                // it may change libraries
-	functions map[scriptID][]byte // the names of those that it calls, if answers lacks them
-	answers   []byte
+	runsScript       bool                // it runs a script or function
+	mayAsk           bool                // a question is expected
+	changesLibraries bool                // it may change libraries
+	functions        map[scriptID][]byte // the names of those that it calls, if answers lacks them
+	answers          []byte
 }
 
-// mayAsk matches a source that probably calls INFO or PUBSUB.
-var mayAsk = regexp.MustCompile(`\(\s*["'](?i:info|pubsub)["']`)
+// questionPattern matches a source that probably calls INFO or PUBSUB.
+var questionPattern = regexp.MustCompile(`\(\s*["'](?i:info|pubsub)["']`)
 
 const (
 	// maxQuestions limits how often a request runs again.
@@ -33,73 +33,73 @@ const (
 )
 
 // start starts the call of a command or transaction. With alone, later commands wait for it.
-func (u scriptUse) start(c *Conn, call *Call, alone bool) {
+func (u scriptUse) start(c *Conn, call *Call, exclusive bool) {
 	for _, name := range u.functions {
 		found, leased := c.scripts.leasedLibrary(name)
-		u.asks = u.asks || found.asks || !leased
+		u.mayAsk = u.mayAsk || found.mayAsk || !leased
 		if leased && !c.db.layout.Single {
 			u.answers = redis.FunctionQuestion(name).AppendAnswer(u.answers, found.text)
 		}
 	}
-	if u.runs || u.changes {
-		d := &dialogue{conn: c, call: call, place: call.firstSeq, changes: u.changes, next: call.convertReply}
-		call.convertReply = d.turn
+	if u.runsScript || u.changesLibraries {
+		d := &scriptCall{conn: c, call: call, firstSeq: call.firstSeq, changesLibraries: u.changesLibraries, nextConverter: call.convertReply}
+		call.convertReply = d.convertReply
 		if len(u.answers) > 0 {
 			d.setAnswers(u.answers)
 		}
 	}
-	if alone || u.asks || u.changes {
+	if exclusive || u.mayAsk || u.changesLibraries {
 		c.calls.startExclusive(call)
 	} else {
 		c.calls.start(call)
 	}
 }
 
-// dialogue takes the replies to a call with scripts before its other conversions do.
-type dialogue struct {
-	conn      *Conn
-	call      *Call
-	place     int32
-	next      func(*Call, []byte) ([]byte, bool) // see Call.convertReply
-	answers   []byte
-	questions int
-	changes   bool
+// scriptCall takes the replies to a call with scripts before its other conversions do.
+type scriptCall struct {
+	conn             *Conn
+	call             *Call
+	firstSeq         int32
+	nextConverter    func(*Call, []byte) ([]byte, bool) // see Call.convertReply
+	answers          []byte
+	questions        int
+	changesLibraries bool
 }
 
-func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
+func (d *scriptCall) convertReply(call *Call, reply []byte) ([]byte, bool) {
 	c := d.conn
 	switch q, asked := redis.QuestionIn(reply); {
 	case asked && d.questions == maxQuestions:
 		reply = []byte(tooManyQuestionsReply)
-	case asked && !call.isExclusive && !c.endsWith(call):
+	case asked && !call.isExclusive && !c.isLastCommand(call):
 		reply = []byte(questionTooLateReply)
 	case asked:
 		if _, answered := q.AnswerIn(d.answers); !answered { // otherwise the script has imitated it
-			d.answer(q)
+			d.resendWithAnswer(q)
 			return nil, false
 		}
-	case d.changes && reply[0] != '-' && !call.layout.Single:
-		d.changes, reply = false, bytes.Clone(reply)
+	case d.changesLibraries && reply[0] != '-' && !call.layout.Single:
+		d.changesLibraries, reply = false, bytes.Clone(reply)
 		d.suspend()
 		c.host.After(scriptLease+scriptLease/100, func() { // clocks run at slightly different rates
 			d.resume(func() { c.calls.finish(call, reply) })
 		})
 		return nil, false
 	}
-	if d.next == nil {
+	if d.nextConverter == nil {
 		return reply, true
 	}
-	return d.next(call, reply)
+	return d.nextConverter(call, reply)
 }
 
-// endsWith reports whether a call's command can still be made to run alone. A SELECT whose reply is
+// isLastCommand reports whether a call's command can still be made to run alone. A SELECT whose reply is
 // muted leaves no trace in the reply queue.
-func (c *Conn) endsWith(call *Call) bool {
+func (c *Conn) isLastCommand(call *Call) bool {
 	return call.replyNumber == c.replies.headNumber+uint64(c.replies.size())-1 && call.table == c.db.table
 }
 
 // suspend keeps the call from being sent or timing out until resume.
-func (d *dialogue) suspend() {
+func (d *scriptCall) suspend() {
 	if !d.call.isExclusive {
 		d.call.isExclusive = true
 		d.conn.exclusiveCommands++
@@ -108,22 +108,22 @@ func (d *dialogue) suspend() {
 }
 
 // resume continues unless the call has ended with its connection.
-func (d *dialogue) resume(then func()) {
-	if d.conn.calls.find(d.place) == d.call {
+func (d *scriptCall) resume(then func()) {
+	if d.conn.calls.find(d.firstSeq) == d.call {
 		d.call.isSuspended = false
 		then()
 	}
 }
 
-func (d *dialogue) setAnswers(answers []byte) {
+func (d *scriptCall) setAnswers(answers []byte) {
 	var req proto.RedisRequest
 	_ = req.DecodeArgs(d.call.Args) // the connection has encoded it
 	d.answers, req.Answers = answers, answers
 	d.call.Args = req.AppendArgs(nil)
 }
 
-// answer sends the request again with the answer to a question.
-func (d *dialogue) answer(q redis.Question) {
+// resendWithAnswer sends the request again with the answer to a question.
+func (d *scriptCall) resendWithAnswer(q redis.Question) {
 	c := d.conn
 	d.questions++
 	d.suspend()
@@ -166,8 +166,8 @@ func (c *Conn) answerQuestion(q redis.Question, done func(scriptResult)) {
 // infoForScript answers INFO as in a transaction, in the protocol version of the script.
 func (c *Conn) infoForScript(q redis.Question, done func(scriptResult)) {
 	c.publishState()
-	r := &infoRequest{words: q.Words, missing: 1}
-	r.inquiry = &inquiry{conn: c, everywhere: c.seesAllServers(), answer: func([]byte) {
+	r := &infoRequest{words: q.Words, missingResults: 1}
+	r.inquiry = &inquiry{conn: c, clusterWide: c.seesAllServers(), sendReply: func([]byte) {
 		w := resp.Writer{V3: q.V3}
 		w.Verbatim(r.text.String())
 		done(scriptResult{text: w.B})

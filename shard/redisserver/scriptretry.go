@@ -9,26 +9,26 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// unroutedScript reports whether a script may use any key; see followScript.
-func (c *Conn) unroutedScript(cmd *command) bool {
+// isUnroutedScript reports whether a script may use any key; see addScriptRetries.
+func (c *Conn) isUnroutedScript(cmd *command) bool {
 	return cmd.placement.Keys == 0 && !c.db.layout.Single
 }
 
-func (c *Conn) waitsToRunScript(cmd *command) bool {
-	return c.unroutedScript(cmd) && !cmd.inTransaction && !c.replies.isEmpty()
+func (c *Conn) scriptMustWait(cmd *command) bool {
+	return c.isUnroutedScript(cmd) && !cmd.inTransaction && !c.replies.isEmpty()
 }
 
 // startScript sends EVAL or FCALL.
 func (c *Conn) startScript(cmd *command, use scriptUse) {
-	call, unrouted := c.prepareCommandCall(cmd), c.unroutedScript(cmd)
-	followScript(c, call, unrouted)
+	call, unrouted := c.prepareCommandCall(cmd), c.isUnroutedScript(cmd)
+	addScriptRetries(c, call, unrouted)
 	use.start(c, call, unrouted)
 }
 
-// followScript prepares the call of a script for two replies after which it is sent again. A user
+// addScriptRetries prepares the call of a script for two replies after which it is sent again. A user
 // without the write permission may run a script that only reads. And a script that declares no key
 // runs in the partition of the first key that it uses; no other command may be in flight then.
-func followScript(c *Conn, call *Call, unrouted bool) {
+func addScriptRetries(c *Conn, call *Call, unrouted bool) {
 	var denial []byte
 	layout := c.db.layout
 	call.convertReply = func(call *Call, reply []byte) ([]byte, bool) {

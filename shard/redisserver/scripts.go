@@ -20,60 +20,60 @@ import (
 type scriptFinder struct {
 	conn  *Conn
 	cache *scriptCache
-	in    *scope // of the command that it works for
+	scope *scope // of the command that it works for
 	scriptLookup
 }
 
 // scriptLookup is the state of the requests for which the connection's next command waits.
 type scriptLookup struct {
-	command       uint64 // hash of that command
-	active, ready bool
-	result        scriptResult
+	commandHash      uint64 // hash of that command
+	isActive, isDone bool
+	result           scriptResult
 }
 
-// await runs start once for a command, and reports whether it has called done. Until then the
+// awaitLookup runs start once for a command, and reports whether it has called done. Until then the
 // command has to be postponed.
-func (s *scriptFinder) await(words [][]byte, start func(done func(scriptResult))) (result scriptResult, ready bool) {
+func (s *scriptFinder) awaitLookup(words [][]byte, start func(done func(scriptResult))) (result scriptResult, ready bool) {
 	command := maphash.Bytes(keySeed, resp.AppendCommand(nil, words...))
-	if !s.active || s.command != command { // the earlier one failed meanwhile
-		s.scriptLookup = scriptLookup{command: command, active: true}
+	if !s.isActive || s.commandHash != command { // the earlier one failed meanwhile
+		s.scriptLookup = scriptLookup{commandHash: command, isActive: true}
 		s.conn.exclusiveCommands++
 		start(func(result scriptResult) {
 			s.conn.exclusiveCommands--
-			s.result, s.ready = result, true
+			s.result, s.isDone = result, true
 			s.conn.flushReplies()
 		})
 	}
-	if !s.ready {
+	if !s.isDone {
 		return result, false
 	}
 	result, s.scriptLookup = s.result, scriptLookup{}
 	return result, true
 }
 
-// abandon discards the result of a lookup whose command was refused meanwhile, as after a move of
+// discardLookup discards the result of a lookup whose command was refused meanwhile, as after a move of
 // its slot. A later command with the same words must not get it.
-func (s *scriptFinder) abandon() { s.command = 0 }
+func (s *scriptFinder) discardLookup() { s.commandHash = 0 }
 
 // Scripts whose source is known do not wait long for the partition that stores them, which may be
 // failing over while theirs is available.
 const (
 	recheckTimeout = 200 * time.Millisecond
-	keepTimeout    = time.Second
+	storeTimeout   = time.Second
 )
 
 func storeCommand(operation string, args [][]byte) [][]byte {
 	return append([][]byte{[]byte(redis.ScriptStore), []byte(redis.ScriptsKey), []byte(operation)}, args...)
 }
 
-// ask sends an operation of redis.ScriptStore. reached is false if the reply is an error
+// sendOperation sends an operation of redis.ScriptStore. reached is false if the reply is an error
 // of the request, not of the operation.
-func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reached bool), operation string, args ...[]byte) {
+func (s *scriptFinder) sendOperation(timeout time.Duration, then func(reply []byte, reached bool), operation string, args ...[]byte) {
 	c := s.conn
 	words := storeCommand(operation, args)
-	hash, req := s.in.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
-	call := c.calls.new(s.in)
-	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encodeRequest(s.in, call.Args, hash, &req)
+	hash, req := s.scope.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
+	call := c.calls.new(s.scope)
+	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encodeRequest(s.scope, call.Args, hash, &req)
 	if redis.Find(words[0]).Writes(words) {
 		call.Code, call.isWrite = proto.CodeRedisWrite, true
 	}
@@ -105,7 +105,7 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 
 // id returns the cache key of a SHA-1. ok is false if it has the wrong length.
 func (s *scriptFinder) id(sha []byte) (id scriptID, ok bool) {
-	id.table = s.in.table.Name
+	id.table = s.scope.table.Name
 	for i, b := range sha[:min(len(sha), shaLength)] {
 		if b >= 'A' && b <= 'Z' {
 			b |= 0x20
@@ -119,7 +119,7 @@ func (s *scriptFinder) id(sha []byte) (id scriptID, ok bool) {
 // that replaces one which names its script by a SHA-1.
 func evalHandler(withSource string) handler {
 	eval := func(c *Conn, cmd *command) verdict {
-		if c.waitsToRunScript(cmd) {
+		if c.scriptMustWait(cmd) {
 			return postpone
 		}
 		found, ready := c.scripts.find(cmd.words, withSource != "")
@@ -134,10 +134,10 @@ func evalHandler(withSource string) handler {
 		}
 		t := c.transaction
 		if cmd.inTransaction {
-			t.scripts.runs, t.scripts.asks = true, t.scripts.asks || found.asks
+			t.scripts.runsScript, t.scripts.mayAsk = true, t.scripts.mayAsk || found.mayAsk
 			return queueForPrimary(c, cmd)
 		}
-		c.startScript(cmd, scriptUse{runs: true, asks: found.asks})
+		c.startScript(cmd, scriptUse{runsScript: true, mayAsk: found.mayAsk})
 		return proceed
 	}
 	return handler{run: eval, queue: eval}
@@ -156,17 +156,17 @@ func (s *scriptFinder) find(words [][]byte, bySHA bool) (found scriptResult, rea
 		return scriptResult{failure: noScriptReply}, true
 	}
 	entry, cached := s.cache.get(id)
-	if cached && !s.active && s.cache.now() < entry.until {
+	if cached && !s.isActive && s.cache.now() < entry.leaseEnd {
 		return entry.result(), true
 	}
-	return s.await(words, func(done func(scriptResult)) {
+	return s.awaitLookup(words, func(done func(scriptResult)) {
 		switch {
 		case cached:
-			s.recheck(id, entry, bySHA, done)
+			s.renewLease(id, entry, bySHA, done)
 		case bySHA:
 			s.fetch(id, done)
 		default:
-			s.keep(id, bytes.Clone(words[1]), done)
+			s.store(id, bytes.Clone(words[1]), done)
 		}
 	})
 }
@@ -176,7 +176,7 @@ func (s *scriptFinder) leaseEnd() int64 { return s.cache.now() + int64(scriptLea
 
 func (s *scriptFinder) fetch(id scriptID, done func(scriptResult)) {
 	until := s.leaseEnd()
-	s.ask(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
+	s.sendOperation(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
 		stored, _, _ := resp.Cut(reply)
 		source := stored.Text
 		switch {
@@ -192,12 +192,12 @@ func (s *scriptFinder) fetch(id scriptID, done func(scriptResult)) {
 	}, redis.ScriptGet, id.sha[:])
 }
 
-// keep stores the script of an EVAL. The script runs even if that fails.
-func (s *scriptFinder) keep(id scriptID, source []byte, done func(scriptResult)) {
+// store stores the script of an EVAL. The script runs even if that fails.
+func (s *scriptFinder) store(id scriptID, source []byte, done func(scriptResult)) {
 	entry := newCachedScript(source, s.leaseEnd())
-	s.ask(keepTimeout, func(reply []byte, reached bool) {
+	s.sendOperation(storeTimeout, func(reply []byte, reached bool) {
 		if !reached {
-			entry.until, entry.local = s.leaseEnd(), true
+			entry.leaseEnd, entry.isLocalOnly = s.leaseEnd(), true
 		}
 		if !reached || reply[0] != '-' {
 			s.cache.put(id, entry)
@@ -206,21 +206,21 @@ func (s *scriptFinder) keep(id scriptID, source []byte, done func(scriptResult))
 	}, redis.ScriptKeep, source)
 }
 
-// recheck renews the lease of a cached script, unless it has been flushed.
-func (s *scriptFinder) recheck(id scriptID, entry cachedScript, bySHA bool, done func(scriptResult)) {
-	entry.until = s.leaseEnd()
-	s.ask(recheckTimeout, func(reply []byte, _ bool) {
+// renewLease renews the lease of a cached script, unless it has been flushed.
+func (s *scriptFinder) renewLease(id scriptID, entry cachedScript, bySHA bool, done func(scriptResult)) {
+	entry.leaseEnd = s.leaseEnd()
+	s.sendOperation(recheckTimeout, func(reply []byte, _ bool) {
 		switch states := scriptStates(reply); {
 		case len(states) != 1:
-			entry.until = s.leaseEnd()
+			entry.leaseEnd = s.leaseEnd()
 		case states[0] == redis.ScriptStored:
-			entry.local = false
-		case states[0] == redis.ScriptAbsent && bySHA && !entry.local:
+			entry.isLocalOnly = false
+		case states[0] == redis.ScriptAbsent && bySHA && !entry.isLocalOnly:
 			s.cache.forget(id)
 			done(scriptResult{failure: noScriptReply})
 			return
 		default:
-			s.keep(id, entry.source, done)
+			s.store(id, entry.source, done)
 			return
 		}
 		s.cache.put(id, entry)
@@ -256,12 +256,12 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 	case sub == "load" && len(args) == 1:
 		start = func(done func(scriptResult)) { c.scripts.load(bytes.Clone(args[0]), done) }
 	case sub == "exists" && len(args) > 0:
-		start = func(done func(scriptResult)) { c.scripts.exist(args, done) }
+		start = func(done func(scriptResult)) { c.scripts.checkExistence(args, done) }
 	case sub == "flush" && (len(args) > 1 || len(args) == 1 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[0])))):
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	case sub == "flush" && cmd.inTransaction:
 		in := c.db.scope // a SELECT may follow in the transaction
-		finder := &scriptFinder{conn: c, cache: c.scripts.cache, in: &in}
+		finder := &scriptFinder{conn: c, cache: c.scripts.cache, scope: &in}
 		c.replyEncoded(c.transaction.addLocal(finder.flushAfterExec))
 		return proceed
 	case sub == "flush":
@@ -279,7 +279,7 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 		return verdict("ERR unknown subcommand '" + string(words[1]) + "'. Try SCRIPT HELP.")
 	}
 	if start != nil {
-		result, ready := c.scripts.await(words, start)
+		result, ready := c.scripts.awaitLookup(words, start)
 		if !ready {
 			return postpone
 		}
@@ -298,16 +298,16 @@ func (s *scriptFinder) load(source []byte, done func(scriptResult)) {
 		}
 		done(scriptResult{text: reply})
 	}
-	s.ask(s.conn.server.Limits.Reply, func(reply []byte, reached bool) {
-		if entry.local = bytes.Equal(reply, errorText(proto.ErrACLDeny)); entry.local {
-			s.ask(s.conn.server.Limits.Reply, loaded, redis.ScriptCheck, source)
+	s.sendOperation(s.conn.server.Limits.Reply, func(reply []byte, reached bool) {
+		if entry.isLocalOnly = bytes.Equal(reply, errorText(proto.ErrACLDeny)); entry.isLocalOnly {
+			s.sendOperation(s.conn.server.Limits.Reply, loaded, redis.ScriptCheck, source)
 		} else {
 			loaded(reply, reached)
 		}
 	}, redis.ScriptLoad, source)
 }
 
-func (s *scriptFinder) exist(names [][]byte, done func(scriptResult)) {
+func (s *scriptFinder) checkExistence(names [][]byte, done func(scriptResult)) {
 	ids, shas := make([]scriptID, len(names)), make([][]byte, len(names))
 	for i, name := range names {
 		if id, ok := s.id(name); ok {
@@ -315,13 +315,13 @@ func (s *scriptFinder) exist(names [][]byte, done func(scriptResult)) {
 		}
 		shas[i] = ids[i].sha[:]
 	}
-	s.ask(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
+	s.sendOperation(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
 		if states := scriptStates(reply); len(states) == len(ids) {
 			var w resp.Writer
 			w.Array(len(ids))
 			for i, id := range ids {
 				entry, _ := s.cache.get(id)
-				w.Yes(states[i] != redis.ScriptAbsent || entry.local)
+				w.Yes(states[i] != redis.ScriptAbsent || entry.isLocalOnly)
 			}
 			reply = w.B
 		}
@@ -332,13 +332,13 @@ func (s *scriptFinder) exist(names [][]byte, done func(scriptResult)) {
 // flush deletes the stored scripts, and waits until the leases of all servers have ended.
 func (s *scriptFinder) flush(done func(scriptResult)) {
 	c := s.conn
-	s.ask(c.server.Limits.Reply, func(reply []byte, _ bool) {
+	s.sendOperation(c.server.Limits.Reply, func(reply []byte, _ bool) {
 		if reply[0] == '-' {
 			done(scriptResult{text: reply})
 			return
 		}
 		c.host.After(scriptLease, func() {
-			s.cache.flush(s.in.table.Name)
+			s.cache.flush(s.scope.table.Name)
 			if !c.closed {
 				done(scriptResult{text: reply})
 			}

@@ -150,8 +150,8 @@ func TestRefusedCommandLeavesNoScriptLookup(t *testing.T) {
 	h.check("$40 "+shaOf(incrScript), "script load "+incrScript)
 	line := "evalsha " + shaOf(incrScript) + " 1 a"
 	h.conn.scripts.scriptLookup = scriptLookup{
-		command: maphash.Bytes(keySeed, resp.AppendCommand(nil, bytes.Fields([]byte(line))...)),
-		active:  true, ready: true, result: scriptResult{failure: noScriptReply},
+		commandHash: maphash.Bytes(keySeed, resp.AppendCommand(nil, bytes.Fields([]byte(line))...)),
+		isActive:    true, isDone: true, result: scriptResult{failure: noScriptReply},
 	}
 	h.check("-ERR unknown command 'refused' :1", "refused", line)
 }

@@ -29,13 +29,13 @@ type Sentinel struct {
 	Asked atomic.Bool
 }
 
-// reserves reports whether a channel is closed to the messages of tables.
-func (s *Sentinel) reserves(channel []byte) bool {
+// reservesChannel reports whether a channel is closed to the messages of tables.
+func (s *Sentinel) reservesChannel(channel []byte) bool {
 	return len(s.Names) > 0 && string(channel) == sentinel.SwitchChannel
 }
 
-// covers reports whether a subscription is only for Sentinel events, which need no permission.
-func (s *Sentinel) covers(kind pubsub.Kind, names []string) bool {
+// coversSubscription reports whether a subscription is only for Sentinel events, which need no permission.
+func (s *Sentinel) coversSubscription(kind pubsub.Kind, names []string) bool {
 	other := func(name string) bool { return !sentinel.IsChannel(name) }
 	return len(s.Names) > 0 && kind == pubsub.Channel && !slices.ContainsFunc(names, other)
 }
@@ -54,7 +54,7 @@ func (c *Conn) sentinelView() *sentinel.View {
 func sentinelCommand(c *Conn, words [][]byte, w *resp.Writer) {
 	c.server.Sentinel.Asked.Store(true)
 	c.lastSentinelView = c.sentinelView()
-	c.lastSentinelView.Answer(c.server.Sentinel.Names, texts(words[1:]), w)
+	c.lastSentinelView.Answer(c.server.Sentinel.Names, toStrings(words[1:]), w)
 }
 
 var errIsolatedSentinel = errors.New(readiness.Isolated.String())
@@ -67,16 +67,16 @@ func (s *Server) refusesHandshake() bool {
 
 // AnnounceMaster sends +switch-master, if the connection has subscribed to it.
 func (c *Conn) AnnounceMaster(from, to sentinel.Server) {
-	s := c.subscribed
+	s := c.subscriber
 	if s == nil || c.closed {
 		return
 	}
 	// Lettuce subscribes to "*" on a connection that sends no SENTINEL. Other subscribers to that
 	// pattern expect only their application's messages.
-	wide := c.lastSentinelView != nil || strings.HasPrefix(c.lib.name, "Lettuce")
+	matchesWildcard := c.lastSentinelView != nil || strings.HasPrefix(c.lib.name, "Lettuce")
 	channel := []byte(sentinel.SwitchChannel)
 	patterns := slices.DeleteFunc(s.Names(pubsub.Pattern), func(pattern string) bool {
-		return !(wide && pattern == "*" || c.onSentinelPort && redis.Match([]byte(pattern), channel))
+		return !(matchesWildcard && pattern == "*" || c.onSentinelPort && redis.Match([]byte(pattern), channel))
 	})
 	for _, name := range c.server.Sentinel.Names {
 		message := []byte(sentinel.SwitchMessage(name, from, to))
@@ -92,13 +92,13 @@ func (c *Conn) AnnounceMaster(from, to sentinel.Server) {
 // announceMissedSwitch follows a subscription. Jedis asks for the master, subscribes, and never
 // asks again, so it would miss a switch between the two commands.
 func (c *Conn) announceMissedSwitch() {
-	told, ok := c.lastSentinelView.Master()
+	reported, ok := c.lastSentinelView.Master()
 	if !ok {
 		return
 	}
 	v := c.sentinelView()
-	if master, ok := v.Master(); ok && master != told {
+	if master, ok := v.Master(); ok && master != reported {
 		c.lastSentinelView = v
-		c.AnnounceMaster(told, master)
+		c.AnnounceMaster(reported, master)
 	}
 }

@@ -20,7 +20,7 @@ var sentinelHandlers = map[string]*handler{
 	"quit":     {run: quit},
 	"hello":    {run: hello},
 	"auth":     {run: auth},
-	"client":   {check: refuseTracking, run: startClient, respond: client},
+	"client":   {check: refuseTracking, run: runClient, respond: respondClient},
 
 	"subscribe":    {run: subscribe(pubsub.Channel)},
 	"psubscribe":   {run: subscribe(pubsub.Pattern)},
@@ -43,7 +43,7 @@ func refuseOnSentinel(_ *Conn, cmd *command) verdict {
 }
 
 func refuseTracking(c *Conn, cmd *command) verdict {
-	if aboutTracking(cmd.words) {
+	if isTrackingSubcommand(cmd.words) {
 		return refuseOnSentinel(c, cmd)
 	}
 	return proceed
@@ -71,11 +71,11 @@ func sentinelRole(c *Conn, _ [][]byte, w *resp.Writer) {
 
 func sentinelInfo(c *Conn, words [][]byte, w *resp.Writer) {
 	var text infoText
-	if asksFor(words, "Server") {
+	if selectsSection(words, "Server") {
 		text.section("Server")
 		serverInfo(c, &text)
 	}
-	if asksFor(words, "Sentinel") {
+	if selectsSection(words, "Sentinel") {
 		text.section("Sentinel")
 		text.WriteString(c.sentinelView().Info(c.server.Sentinel.Names))
 	}

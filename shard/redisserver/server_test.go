@@ -77,7 +77,7 @@ func TestInfoCountsKeys(t *testing.T) {
 func TestInfoAndDBSizeCountALargeTable(t *testing.T) {
 	t.Parallel()
 	h := newFakeHost(t, 1)
-	const keys = countedKeys + 500
+	const keys = maxCountedKeys + 500
 	for batch := range keys / 500 {
 		var line strings.Builder
 		for i := range 500 {
@@ -91,24 +91,24 @@ func TestInfoAndDBSizeCountALargeTable(t *testing.T) {
 	// Before the partitions can count, INFO takes steps.
 	h.conn.server.keyCounts.tables = nil
 	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.KeyCounts - 1 }
-	h.expect([][2]string{size, {"info keyspace", fmt.Sprintf("keys=%d,", countedKeys)}})
+	h.expect([][2]string{size, {"info keyspace", fmt.Sprintf("keys=%d,", maxCountedKeys)}})
 	count := h.conn.server.keyCounts.tables["t"]
-	count.restEnds = 0
+	count.pauseUntil = 0
 	h.conn.server.keyCounts.store("t", count)
 	h.expect([][2]string{{"info keyspace", fmt.Sprintf("keys=%d,", keys)}})
 }
 
 func TestInfoExtrapolatesToPartitionsThatItDoesNotAsk(t *testing.T) {
 	t.Parallel()
-	const partitions = 2 * countRequests
+	const partitions = 2 * maxCountRequests
 	m := &route.Map{Entries: make([]route.Entry, partitions)}
 	h := newFakeHost(t, 1)
 	count := h.conn.server.keyCounts.load("t", m)
 	for _, step := range []struct{ each, want int }{{10, 10 * partitions}, {12, 11 * partitions}, {5000, 5000 * partitions}, {0, 0}} {
 		total := -1
-		r := countRun{keyCount: count, conn: h.conn, table: h.conn.db.table, routing: m, estimates: true, done: func(n int) { total = n }}
-		for range countRequests {
-			r.take(fmt.Appendf(nil, "*2\r\n$0\r\n\r\n:%d\r\n", step.each))
+		r := countRun{keyCount: count, conn: h.conn, table: h.conn.db.table, routeMap: m, usesEstimates: true, done: func(n int) { total = n }}
+		for range maxCountRequests {
+			r.handleReply(fmt.Appendf(nil, "*2\r\n$0\r\n\r\n:%d\r\n", step.each))
 		}
 		r.end()
 		if total != step.want {

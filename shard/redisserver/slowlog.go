@@ -72,7 +72,7 @@ func resetSlowLog(in *inquiry, entries []inspect.SlowCommand) {
 			q.ResetSlowLog = append(q.ResetSlowLog, e.Table)
 		}
 	}
-	in.change(q, okReply, nil)
+	in.applyChange(q, okReply, nil)
 }
 
 func writeSlowCommands(w *resp.Writer, entries []inspect.SlowCommand, count int64) {

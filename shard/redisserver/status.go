@@ -15,7 +15,7 @@ type Status struct {
 	Accepted    uint64 `json:"accepted"`
 	Commands    uint64 `json:"commands"`
 	Connections int    `json:"connections"`
-	// Clients are the most recently active connections, at most maxListed.
+	// Clients are the most recently active connections, at most maxStatusClients.
 	Clients []Client `json:"clients"`
 }
 
@@ -35,8 +35,8 @@ type Client struct {
 }
 
 const (
-	maxListed = 500
-	maxLabel  = 100 // bytes of a name that a client chooses
+	maxStatusClients   = 500
+	maxStatusNameBytes = 100 // bytes of a name that a client chooses
 )
 
 // Status may be called from any goroutine.
@@ -45,27 +45,27 @@ func (s *Server) Status() Status {
 	status := Status{Port: s.Port, Databases: s.listing().Tables, Clients: []Client{}}
 	status.Accepted, status.Commands = s.clients.each(func(c *clientState) { all = append(all, *c) })
 	status.Connections = len(all)
-	slices.SortFunc(all, func(a, b clientState) int { return cmp.Compare(b.active, a.active) })
+	slices.SortFunc(all, func(a, b clientState) int { return cmp.Compare(b.lastActiveAt, a.lastActiveAt) })
 	now := time.Since(processStart)
-	label := func(text string) string { return text[:min(len(text), maxLabel)] }
-	for _, c := range all[:min(len(all), maxListed)] {
+	label := func(text string) string { return text[:min(len(text), maxStatusNameBytes)] }
+	for _, c := range all[:min(len(all), maxStatusClients)] {
 		status.Clients = append(status.Clients, Client{
 			ID: c.id, Address: c.address, Name: label(c.name), User: c.user,
 			Library:  strings.TrimSpace(label(c.libName) + " " + label(c.libVersion)),
-			Database: c.db, State: c.word(), Command: c.command, Commands: c.commands,
-			AgeS: int64((now - c.opened) / time.Second), IdleS: int64((now - c.active) / time.Second),
+			Database: c.db, State: c.stateName(), Command: c.lastCommandName, Commands: c.commandCount,
+			AgeS: int64((now - c.openedAt) / time.Second), IdleS: int64((now - c.lastActiveAt) / time.Second),
 		})
 	}
 	return status
 }
 
-func (s *clientState) word() string {
+func (s *clientState) stateName() string {
 	switch {
-	case s.blocked:
+	case s.isBlocked:
 		return "blocked"
-	case s.subscribed():
+	case s.isSubscribed():
 		return "subscribed"
-	case s.queued >= 0:
+	case s.queuedCommands >= 0:
 		return "in transaction"
 	}
 	return "connected"

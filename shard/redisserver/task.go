@@ -11,35 +11,35 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// task is a part of a command that needs several sequential requests. It is a coroutine: it runs
+// geoTask is a part of a command that needs several sequential requests. It is a coroutine: it runs
 // only while the loop waits for it, and yields whenever it needs a reply. It implements
 // geoindex.Store for its command.
-type task struct {
-	conn  *Conn
-	until int64 // deadline for new requests; 0: none
+type geoTask struct {
+	conn     *Conn
+	deadline int64 // deadline for new requests; 0: none
 
-	next  func() ([]geoindex.Request, bool)
-	stop  func()
-	yield func([]geoindex.Request) bool
-	waits int // outstanding replies
+	next           func() ([]geoindex.Request, bool)
+	stop           func()
+	yield          func([]geoindex.Request) bool
+	pendingReplies int // outstanding replies
 }
 
-// replyError is an encoded error reply.
-type replyError []byte
+// encodedError is an encoded error reply.
+type encodedError []byte
 
-func (e replyError) Error() string { return string(e) }
+func (e encodedError) Error() string { return string(e) }
 
-// errGone is the result of a task's requests after its client has disconnected.
-var errGone = errors.New("the connection is closed")
+// errConnClosed is the result of a task's requests after its client has disconnected.
+var errConnClosed = errors.New("the connection is closed")
 
 // runTasks runs work in n concurrent tasks and, when all have ended, replies with the result of
 // reply. No reply may be pending, and the connection processes no other command meanwhile.
-func (p *points) runTasks(n int, until int64, work func(*geoindex.Tables), reply func() []byte) {
+func (p *geoExecutor) runTasks(n int, deadline int64, work func(*geoindex.Tables), reply func() []byte) {
 	c := p.conn
 	answer := c.replyLater()
-	p.done = func() { answer(reply()) }
+	p.sendReply = func() { answer(reply()) }
 	for range n {
-		t := &task{conn: c, until: until}
+		t := &geoTask{conn: c, deadline: deadline}
 		t.next, t.stop = iter.Pull(func(yield func([]geoindex.Request) bool) {
 			t.yield = yield
 			work(&geoindex.Tables{Layout: c.server.GeoLayout, Store: t})
@@ -50,38 +50,38 @@ func (p *points) runTasks(n int, until int64, work func(*geoindex.Tables), reply
 }
 
 // resume runs each task whose replies have arrived until it needs more.
-func (p *points) resume() {
+func (p *geoExecutor) resume() {
 	if len(p.tasks) == 0 {
 		return
 	}
 	for _, t := range slices.Clone(p.tasks) {
-		if t.waits > 0 || p.conn.closed {
+		if t.pendingReplies > 0 || p.conn.closed {
 			continue
 		}
 		requests, more := t.next()
 		if !more {
-			p.tasks = slices.DeleteFunc(p.tasks, func(other *task) bool { return other == t })
+			p.tasks = slices.DeleteFunc(p.tasks, func(other *geoTask) bool { return other == t })
 		}
-		t.waits = len(requests)
+		t.pendingReplies = len(requests)
 		for i := range requests {
 			t.send(&requests[i])
 		}
 	}
 	if len(p.tasks) == 0 && !p.conn.closed {
-		done := p.done
-		p.done = nil
+		done := p.sendReply
+		p.sendReply = nil
 		done()
 	}
 }
 
-func (p *points) stop() {
+func (p *geoExecutor) stop() {
 	for _, t := range p.tasks {
 		t.stop()
 	}
 	p.tasks = nil
 }
 
-func (t *task) send(r *geoindex.Request) {
+func (t *geoTask) send(r *geoindex.Request) {
 	c := t.conn
 	call := c.calls.new(&c.db.scope)
 	call.Code, call.Hash, call.Args, call.isWrite = r.Code, r.Hash, r.Args, r.Code.IsWrite()
@@ -91,52 +91,52 @@ func (t *task) send(r *geoindex.Request) {
 	call.onResult = func(result, failure []byte) {
 		r.Result = bytes.Clone(result)
 		if failure != nil {
-			r.Err = replyError(failure)
+			r.Err = encodedError(failure)
 		}
 		if r.Index && call.table.View().Gone != proto.ErrOK {
-			r.Err = noIndex(call.table.Name)
+			r.Err = missingIndexError(call.table.Name)
 		}
-		if t.waits--; t.waits == 0 {
+		if t.pendingReplies--; t.pendingReplies == 0 {
 			c.host.Soon()
 		}
 	}
 	c.calls.start(call)
 }
 
-// noIndex is the error for a missing index table.
-type noIndex string
+// missingIndexError is the error for a missing index table.
+type missingIndexError string
 
-func (name noIndex) Error() string {
+func (name missingIndexError) Error() string {
 	return "ERR_APP_NOT_EXIST there is no table " + string(name) + ", which redis.geo names as the index"
 }
 
 // Do and the following methods implement geoindex.Store.
-func (t *task) Do(requests []geoindex.Request) {
+func (t *geoTask) Do(requests []geoindex.Request) {
 	var err error
 	switch {
-	case t.until != 0 && t.conn.host.Now() > t.until:
-		err = replyError(errorText(proto.ErrTimeout))
+	case t.deadline != 0 && t.conn.host.Now() > t.deadline:
+		err = encodedError(errorText(proto.ErrTimeout))
 	case t.yield(requests):
 		return
 	default:
-		err = errGone
+		err = errConnClosed
 	}
 	for i := range requests {
 		requests[i].Err = err
 	}
 }
 
-func (t *task) Doubtful(err error) bool {
-	var text replyError
-	return !errors.As(err, &text) || !slices.ContainsFunc(refusals, func(code proto.ErrCode) bool {
+func (t *geoTask) Doubtful(err error) bool {
+	var text encodedError
+	return !errors.As(err, &text) || !slices.ContainsFunc(definiteRefusals, func(code proto.ErrCode) bool {
 		return bytes.HasPrefix(text, bytes.TrimSpace(errorText(code))) // details may follow
 	})
 }
 
-// refusals are errors of writes that were certainly not carried out.
-var refusals = []proto.ErrCode{proto.ErrACLDeny, proto.ErrUnauthenticated, proto.ErrInvalidData, proto.ErrAppNotExist, proto.ErrBusy}
+// definiteRefusals are errors of writes that were certainly not carried out.
+var definiteRefusals = []proto.ErrCode{proto.ErrACLDeny, proto.ErrUnauthenticated, proto.ErrInvalidData, proto.ErrAppNotExist, proto.ErrBusy}
 
-func (t *task) Partitions() (int, error) {
+func (t *geoTask) Partitions() (int, error) {
 	index := t.conn.db.geoIndex
 	if index.View().Map == nil { // any request waits until the table is known
 		key := []byte("\x00\x010")
@@ -149,7 +149,7 @@ func (t *task) Partitions() (int, error) {
 	if m := index.View().Map; m != nil {
 		return len(m.Entries), nil
 	}
-	return 0, noIndex(index.Name)
+	return 0, missingIndexError(index.Name)
 }
 
-func (t *task) Now() time.Time { return t.conn.host.Time() }
+func (t *geoTask) Now() time.Time { return t.conn.host.Time() }

@@ -36,7 +36,7 @@ func (c *Conn) skipsTooLarge(err error) bool {
 	if c.transaction != nil {
 		c.transaction.isAborted = true
 	}
-	c.scripts.abandon()
+	c.scripts.discardLookup()
 	c.replyWithError(commandTooLarge)
 	return true
 }

@@ -28,8 +28,8 @@ type trackingOptions struct {
 	target   *redirection
 }
 
-// aboutTracking reports whether a CLIENT command is one of this file.
-func aboutTracking(words [][]byte) bool {
+// isTrackingSubcommand reports whether a CLIENT command is one of this file.
+func isTrackingSubcommand(words [][]byte) bool {
 	return slices.Contains([]string{"tracking", "caching", "trackinginfo", "getredir"}, strings.ToLower(string(words[1])))
 }
 
@@ -38,11 +38,11 @@ func aboutTracking(words [][]byte) bool {
 func runTracking(c *Conn, cmd *command) verdict {
 	w := resp.Writer{V3: c.v3}
 	started := trackingCommand(c, cmd.words, &w)
-	if !started || !c.cache.broadcast {
+	if !started || !c.tracking.broadcast {
 		c.replyEncoded(w.B)
 		return proceed
 	}
-	client, table, reply := c.cache.client, c.db.table, c.replyLater()
+	client, table, reply := c.tracking.client, c.db.table, c.replyLater()
 	var confirm func()
 	confirm = func() {
 		switch {
@@ -61,15 +61,15 @@ func runTracking(c *Conn, cmd *command) verdict {
 // trackingInTransaction executes such a command after the commit of its transaction.
 func trackingInTransaction(c *Conn, words [][]byte, w *resp.Writer) {
 	if trackingCommand(c, words, w) {
-		t := c.cache
+		t := c.tracking
 		if t.broadcast {
 			t.client.Rely(c.db.table)
 		}
-		t.own.add(invalidation{}) // the reads of this transaction were not tracked
-		t.own.releaseLater()
+		t.ownQueue.add(invalidation{}) // the reads of this transaction were not tracked
+		t.ownQueue.scheduleSend()
 	}
-	if c.cache != nil {
-		c.cache.caching = false // it has ended with the transaction
+	if c.tracking != nil {
+		c.tracking.cachingRequested = false // it has ended with the transaction
 	}
 }
 
@@ -79,14 +79,14 @@ func trackingCommand(c *Conn, words [][]byte, w *resp.Writer) (started bool) {
 	switch {
 	case sub == "tracking" && len(words) >= 3:
 		problem = setTracking(c, words[2], words[3:])
-		started = problem == "" && c.cache.on()
+		started = problem == "" && c.tracking.isOn()
 	case sub == "caching" && len(words) == 3:
-		problem = setCaching(c.cache, strings.ToLower(string(words[2])))
+		problem = setCaching(c.tracking, strings.ToLower(string(words[2])))
 	case sub == "trackinginfo" && len(words) == 2:
-		c.cache.describe(w)
+		c.tracking.writeTrackingInfo(w)
 		return false
 	case sub == "getredir" && len(words) == 2:
-		w.Int(c.cache.redirectionID())
+		w.Int(c.tracking.redirectionID())
 		return false
 	default:
 		problem = "ERR wrong number of arguments for 'client|" + sub + "' command"
@@ -99,9 +99,9 @@ func trackingCommand(c *Conn, words [][]byte, w *resp.Writer) (started bool) {
 	return started
 }
 
-func setCaching(t *cache, answer string) (problem string) {
+func setCaching(t *trackingState, answer string) (problem string) {
 	switch {
-	case !t.on():
+	case !t.isOn():
 		return "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
 	case answer == "yes" && !t.optIn:
 		return "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
@@ -110,7 +110,7 @@ func setCaching(t *cache, answer string) (problem string) {
 	case answer != "yes" && answer != "no":
 		return "ERR syntax error"
 	}
-	t.caching = true
+	t.cachingRequested = true
 	return ""
 }
 
@@ -120,7 +120,7 @@ func setTracking(c *Conn, state []byte, args [][]byte) (problem string) {
 	case problem != "":
 		return problem
 	case strings.EqualFold(string(state), "off"):
-		c.cache.stop()
+		c.tracking.stop()
 		return ""
 	case !strings.EqualFold(string(state), "on"):
 		return "ERR syntax error"
@@ -128,12 +128,12 @@ func setTracking(c *Conn, state []byte, args [][]byte) (problem string) {
 	if err := c.server.requireVersion(clusterversion.ClientTracking, "CLIENT TRACKING"); err != nil {
 		return "ERR " + err.Error()
 	}
-	if problem = o.conflict(c.cache); problem != "" {
+	if problem = o.conflict(c.tracking); problem != "" {
 		return problem
 	}
-	t := c.localCache()
+	t := c.ensureTracking()
 	if t.client == nil {
-		t.client = &tracking.Client{Hub: c.host.(tracker).Tracking(), Cache: t, ID: c.id}
+		t.client = &tracking.Client{Hub: c.host.(trackingHost).Tracking(), Cache: t, ID: c.id}
 	}
 	t.trackingMode, t.client.NoLoop = o.trackingMode, o.noLoop
 	t.redirect(o.target)
@@ -191,9 +191,9 @@ func redirectionTo(c *Conn, id int64) (found *redirection) {
 }
 
 // conflict returns the error for options that contradict each other or the connection's state.
-func (o *trackingOptions) conflict(t *cache) (problem string) {
+func (o *trackingOptions) conflict(t *trackingState) (problem string) {
 	const restart = " before disabling tracking for this client, and then re-enabling it with a different mode."
-	switch on := t.on(); {
+	switch on := t.isOn(); {
 	case !o.broadcast && len(o.prefixes) > 0:
 		return "ERR PREFIX option requires BCAST mode to be enabled"
 	case on && o.broadcast != t.broadcast:

@@ -15,7 +15,7 @@ const unblockedReply = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 
 // unblockClient runs CLIENT UNBLOCK. It reaches the same clients as CLIENT KILL.
 func unblockClient(c *Conn, cmd *command) verdict {
-	args := texts(cmd.words[2:])
+	args := toStrings(cmd.words[2:])
 	if len(args) == 0 {
 		return "ERR wrong number of arguments for 'client|unblock' command"
 	}
@@ -30,7 +30,7 @@ func unblockClient(c *Conn, cmd *command) verdict {
 	if u.ID, err = strconv.ParseInt(args[0], 10, 64); err != nil {
 		return "ERR value is not an integer or out of range"
 	}
-	if c.inquiryWaits(cmd) {
+	if c.inquiryMustWait(cmd) {
 		return postpone
 	}
 	if v := c.server.gateCommand(clusterversion.ClientUnblock, "client unblock"); c.db.appearsAsOneServer() && v != proceed {
@@ -38,16 +38,16 @@ func unblockClient(c *Conn, cmd *command) verdict {
 	}
 	filter := inspect.ClientFilter{IDs: []int64{u.ID}, Blocked: true}
 	user := c.host.User()
-	if c.host.(broker).Restricted() {
+	if c.host.(pubSubHost).Restricted() {
 		filter.User = &user
 	}
 	in := c.newInquiry(c.db.appearsAsOneServer())
 	in.ask(&inspect.Query{Clients: &filter}, func(reports []inspect.Report) {
-		if len(listed(reports)) == 0 {
+		if len(sortedClients(reports)) == 0 {
 			in.reply(func(w *resp.Writer) { w.Int(0) })
 			return
 		}
-		in.change(&inspect.Query{Unblock: &u}, []byte(":1\r\n"), func(reports []inspect.Report) []byte {
+		in.applyChange(&inspect.Query{Unblock: &u}, []byte(":1\r\n"), func(reports []inspect.Report) []byte {
 			var w resp.Writer
 			w.Yes(slices.ContainsFunc(reports, func(r inspect.Report) bool { return r.Unblocked }))
 			return w.B
@@ -58,7 +58,7 @@ func unblockClient(c *Conn, cmd *command) verdict {
 
 // Unblock implements inspect.Client. It moves the timeout to the past, so an attempt that is under
 // way still delivers its element.
-func (i inspected) Unblock(withError bool) bool {
+func (i inspectedConn) Unblock(withError bool) bool {
 	b := i.conn.blocked
 	if b == nil {
 		return false

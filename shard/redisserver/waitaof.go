@@ -81,14 +81,14 @@ type syncModes struct {
 	at    time.Time
 }
 
-// syncModesLife is shorter than a server needs to restart with another mode and serve again.
-const syncModesLife = 500 * time.Millisecond
+// syncModesTTL is shorter than a server needs to restart with another mode and serve again.
+const syncModesTTL = 500 * time.Millisecond
 
 // recent returns the modes, or nil if they are too old or lack a server of a table.
 func (s *syncModes) recent(m *route.Map) map[string]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m == nil || time.Since(s.at) > syncModesLife {
+	if m == nil || time.Since(s.at) > syncModesTTL {
 		return nil
 	}
 	for _, e := range m.Entries {

@@ -40,11 +40,11 @@ type walker struct {
 	begin func(m *route.Map) []int32
 	// request returns the command that continues a partition.
 	request func(position []byte) [][]byte
-	// take takes its reply, which may be an error, and returns the next position, or else the reply
+	// handleReply takes its reply, which may be an error, and returns the next position, or else the reply
 	// that ends the walk.
-	take func(text []byte) (next, reply []byte)
-	// end returns the reply after the last partition.
-	end func() []byte
+	handleReply func(text []byte) (next, reply []byte)
+	// finalReply returns the reply after the last partition.
+	finalReply func() []byte
 }
 
 // prepareWalk prepares the call of a walker.
@@ -56,7 +56,7 @@ func (c *Conn) prepareWalk(number uint64, write bool, w walker) *Call {
 			walk.Begin(m, w.begin(m))
 		}
 		if walk.Done() {
-			return w.end()
+			return w.finalReply()
 		}
 		v := walk.Next(m)
 		c.routeToShare(call, m, v.Share, w.request(v.Position)...)
@@ -66,13 +66,13 @@ func (c *Conn) prepareWalk(number uint64, write bool, w walker) *Call {
 		if walk.Done() { // no request was sent
 			return text, true
 		}
-		next, reply := w.take(text)
+		next, reply := w.handleReply(text)
 		if reply != nil {
 			return reply, true
 		}
 		walk.Advance(bytes.Clone(next))
 		if walk.Done() {
-			return w.end(), true
+			return w.finalReply(), true
 		}
 		return nil, false
 	}
