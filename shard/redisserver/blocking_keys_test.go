@@ -8,7 +8,7 @@ import (
 	"pegasus/shard/internal/redis/blocking"
 )
 
-func TestCommandBlocksOnTheMostKeys(t *testing.T) {
+func TestCommandBlocksOnTheMaximumNumberOfKeys(t *testing.T) {
 	var keys strings.Builder
 	for i := range maxBlockingKeys {
 		fmt.Fprintf(&keys, " k%d", i)

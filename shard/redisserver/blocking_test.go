@@ -351,7 +351,7 @@ func TestBlockedCommandOutlivesItsPrimary(t *testing.T) {
 	w.mute = true
 	idle.send("blpop k 0")
 	w.pass(RequestTimeout)
-	if got := idle.ending(); len(got) != 1 || got[0] != hangUp {
+	if got := idle.repliesAndHangUp(); len(got) != 1 || got[0] != hangUp {
 		t.Errorf("got %q", got)
 	}
 }
@@ -367,7 +367,7 @@ func TestBlockedCommandPollsAnEarlierRelease(t *testing.T) {
 	c.got(popped("k", "x"))
 }
 
-func TestBlockingErrors(t *testing.T) {
+func TestBlockingCommandsReportErrors(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	w.client("set s x")
@@ -391,7 +391,7 @@ func TestBlockingErrors(t *testing.T) {
 	revoked.got(strings.TrimSpace(string(errorText(proto.ErrACLDeny))))
 }
 
-func TestNothingWaitsInATransaction(t *testing.T) {
+func TestBlockingCommandsDoNotBlockInATransaction(t *testing.T) {
 	h := newFakeHost(t, 1)
 	commands := []string{
 		"rpush {t}l a b c", "zadd {t}z 1 m", "blpop {t}none {t}l 0", "brpoplpush {t}l {t}k 0", "blmpop 0 1 {t}l left",

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTextsOfAConnectionFollowOneRule(t *testing.T) {
+func TestClientAndLibraryNamesAreValidatedAlike(t *testing.T) {
 	t.Parallel()
 	longest := strings.Repeat("x", maxNameBytes)
 	for command, field := range map[string]string{
@@ -34,9 +34,9 @@ func TestRefusedHelloChangesNothing(t *testing.T) {
 	})
 }
 
-// TestWhatClientsSayOfThemselves covers the library name that a client reports, and the database
+// TestSetInfoAndCopyValidateTheirArguments covers the library name that a client reports, and the database
 // that it names in COPY.
-func TestWhatClientsSayOfThemselves(t *testing.T) {
+func TestSetInfoAndCopyValidateTheirArguments(t *testing.T) {
 	h := newFakeHost(t, 1)
 	for _, step := range [][2]string{
 		{"client setinfo LIB-NAME mine", "+OK"}, {"client setinfo lib-ver 1.2", "+OK"},

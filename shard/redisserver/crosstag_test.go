@@ -34,7 +34,7 @@ func (h *scriptedHost) reply(code proto.ErrCode, text string) (next proto.RedisR
 	return next
 }
 
-func TestOrderInTheSpreadLayout(t *testing.T) {
+func TestSpreadLayoutHoldsBackOnlyDependentCommands(t *testing.T) {
 	t.Parallel()
 	for pipeline, want := range map[string]int{
 		"set a 1;set b 1;hset c f v;get d":        4,

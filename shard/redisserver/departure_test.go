@@ -219,7 +219,7 @@ func TestBlockingCommandThatCannotTryItsKeyIsNotAnsweredWithNil(t *testing.T) {
 	for _, command := range []string{"blpop q 1", "blmove q {q}p left left 1", "bzpopmin q 1", "xreadgroup group g me block 1000 streams q >", "xread block 1000 streams q 0"} {
 		h := newQueueHost(t, 0)
 		h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrNotEnoughMember }
-		if got := h.last(command); !strings.HasPrefix(got, "-LOADING") {
+		if got := h.lastReply(command); !strings.HasPrefix(got, "-LOADING") {
 			t.Errorf("%s: got %q", command, got)
 		}
 	}

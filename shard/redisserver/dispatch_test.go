@@ -144,7 +144,7 @@ func TestEveryCommandActsAlikeAloneInATransactionAndInAScript(t *testing.T) {
 	}
 }
 
-func TestEveryCommandIsRefusedAsItsEntrySays(t *testing.T) {
+func TestRefusalsFollowTheCommandTable(t *testing.T) {
 	t.Parallel()
 	h := newTableHost(t)
 	eachSample(t, plainDB, func(t *testing.T, cmd *redis.Command, line string) {

@@ -50,7 +50,7 @@ func TestNoServerRunsAReplacedFunction(t *testing.T) {
 	})
 }
 
-func TestFunctionsInTransactions(t *testing.T) {
+func TestExecRunsTheCurrentVersionOfAFunction(t *testing.T) {
 	inBothLayouts(t, func(t *testing.T, h *scriptHost, connect func(*Server)) {
 		h.check("+OK +QUEUED +OK *0", "multi", loadLibrary(1), "discard", "function list")
 		h.check("+OK +QUEUED *1 $1 l", "multi", loadLibrary(1), "exec")
@@ -93,7 +93,7 @@ func TestPipelinedFunctionsKeepTheirOrder(t *testing.T) {
 	})
 }
 
-func TestFunctionsOfAReader(t *testing.T) {
+func TestReadOnlyUserRunsOnlyFunctionsThatRead(t *testing.T) {
 	inBothLayouts(t, func(t *testing.T, h *scriptHost, _ func(*Server)) {
 		h.check("$1 l :1", loadLibrary(1), "fcall add 1 a")
 		h.readOnly = true
@@ -108,7 +108,7 @@ func TestFunctionIsNotRunWithoutALease(t *testing.T) {
 	h.check("$1 l :1", loadLibrary(1), "fcall add 1 a")
 	h.storeDown = true
 	h.now += int64(scriptLease)
-	if got := h.last("fcall add 1 a"); got[0] != '-' {
+	if got := h.lastReply("fcall add 1 a"); got[0] != '-' {
 		t.Errorf("got %q", got)
 	}
 	h.storeDown = false
@@ -122,7 +122,7 @@ func TestFunctionsWaitForTheClusterVersion(t *testing.T) {
 	h.expect([][2]string{{"function list", refused}, {"fcall f 0", refused}, {"multi;fcall_ro f 0", refused}, {"exec", "^-EXECABORT"}})
 }
 
-func TestScriptsGetTheRepliesOfThePort(t *testing.T) {
+func TestScriptsCanCallInfoAndPubSub(t *testing.T) {
 	t.Parallel()
 	const (
 		version = `eval "redis.call('incr', KEYS[1]) return redis.call('INFO', 'server'):match('redis_version:([%d.]+)')" 1 a`

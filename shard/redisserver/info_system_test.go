@@ -27,12 +27,12 @@ func TestCommandAndErrorStatisticsAgreeWithRedis(t *testing.T) {
 		info = regexp.MustCompile(`usec\w*=[\d.]+,|cmdstat_config\S*`).ReplaceAllString(info, "")
 		return slices.Sorted(slices.Values(regexp.MustCompile(`(cmdstat|errorstat|total_error)_\S+`).FindAllString(info, -1)))
 	}
-	got, want := counts(c.last(lines+";info everything")), counts(real.Do("info everything"))
+	got, want := counts(c.lastReply(lines+";info everything")), counts(real.Do("info everything"))
 	if !slices.Equal(got, want) || len(got) < 10 {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	c.expect([][2]string{{"info commandstats", `cmdstat_set:calls=2,usec=[1-9]`}, {"info commandstats", `cmdstat_blpop:calls=1,usec=0,`}})
-	if text := c.last("info"); strings.Contains(text, "cmdstat") || !strings.Contains(text, "errorstat") {
+	if text := c.lastReply("info"); strings.Contains(text, "cmdstat") || !strings.Contains(text, "errorstat") {
 		t.Errorf("the default sections: %q", text)
 	}
 }
@@ -50,7 +50,7 @@ func TestHitsAndMissesOfEveryReadAgreeWithRedis(t *testing.T) {
 			continue
 		}
 		for _, data := range [][]string{nil, commandList(redistest.SampleData)} {
-			p := newTallied(t)
+			p := newCountingPartition(t)
 			p.do(data...)
 			p.Tally = keystore.Tally{}
 			p.do(line)

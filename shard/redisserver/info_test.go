@@ -13,8 +13,8 @@ func TestStatisticsCoverAllServersAndDoNotFall(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	admin, ann := f.connect(0, "admin"), f.connect(1, "ann")
-	ann.last("set a 1;ping")
-	ann.last("get a")
+	ann.lastReply("set a 1;ping")
+	ann.lastReply("get a")
 	want := fmt.Sprintf("total_net_input_bytes:%d .*keyspace_hits:1 ", len(encode("set a 1", "ping", "get a")))
 	admin.expect([][2]string{{"info stats", want}})
 	f.silent[1] = true
@@ -28,20 +28,20 @@ func TestStatisticsCoverAllServersAndDoNotFall(t *testing.T) {
 	})
 }
 
-// tallied is a partition with the single layout, and the tally of its loop.
-type tallied struct {
+// countingPartition is a partition with the single layout, and the tally of its loop.
+type countingPartition struct {
 	*partition
 	keystore.Tally
 	t *testing.T
 }
 
-func newTallied(t *testing.T) *tallied {
-	p := &tallied{partition: newPartition(t), t: t}
+func newCountingPartition(t *testing.T) *countingPartition {
+	p := &countingPartition{partition: newPartition(t), t: t}
 	p.env.RedisSingle = true
 	return p
 }
 
-func (p *tallied) do(lines ...string) {
+func (p *countingPartition) do(lines ...string) {
 	for _, line := range lines {
 		req := proto.RedisRequest{HashKey: keystore.Layout{Single: true}.HashKey(nil), Commands: encode(line)}
 		_, batch := p.evaluate(p.t, p.store, &req)
@@ -52,7 +52,7 @@ func (p *tallied) do(lines ...string) {
 
 func TestLookupsOfScriptsAndOfNativeHashesAreCounted(t *testing.T) {
 	t.Parallel()
-	p := newTallied(t)
+	p := newCountingPartition(t)
 	p.do("hset h f v", `eval "redis.call('set', 'a', 1) redis.call('get', 'a') redis.call('get', 'b')" 0`)
 	if p.Hits != 1 || p.Misses != 1 {
 		t.Errorf("a script: %d hits and %d misses", p.Hits, p.Misses)
@@ -68,7 +68,7 @@ func TestLookupsOfScriptsAndOfNativeHashesAreCounted(t *testing.T) {
 
 func TestExpiredKeyIsCountedOnce(t *testing.T) {
 	t.Parallel()
-	p := newTallied(t)
+	p := newCountingPartition(t)
 	p.do("set a 1 px 1500", "set b 1 ex 1", "sadd s x", "expire s 1", "xadd x * f v", "expire x 1",
 		"set replaced 1 ex 1", "set replaced 2", "set deleted 1 ex 1", "del deleted", "zadd emptied 1 x", "zpopmin emptied")
 	const read = "exists a b s x replaced deleted emptied"

@@ -20,7 +20,7 @@ func TestDebuggingCommandsRefuseArgumentsAsRedisDoes(t *testing.T) {
 		acl;acl x;acl whoami x;module;module x;module list x;monitor x;config resetstat;
 		waitaof 0 0;waitaof x 0 0;waitaof 2 0 0;waitaof 0 -1 0;waitaof 0 x 0;waitaof 0 0 x;waitaof 0 0 -1`, ";") {
 		line = strings.TrimSpace(line)
-		if got, want := c.last(line), strings.TrimSpace(real.Do(line)); got != want {
+		if got, want := c.lastReply(line), strings.TrimSpace(real.Do(line)); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}

@@ -153,14 +153,14 @@ func (c *fleetClient) Broadcast(r *pubsub.Request, done func(*pubsub.Result)) { 
 
 // ids returns the client IDs in the last reply of a pipeline.
 func (c *fleetClient) ids(pipeline string) string {
-	return string(bytes.Join(regexp.MustCompile(`\bid=\d+`).FindAll([]byte(c.last(pipeline)), -1), []byte(" ")))
+	return string(bytes.Join(regexp.MustCompile(`\bid=\d+`).FindAll([]byte(c.lastReply(pipeline)), -1), []byte(" ")))
 }
 
 func TestClientListCoversAllServersOfASingleTable(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	admin, ann := f.connect(2, "admin"), f.connect(0, "ann")
-	f.connect(1, "ann").last("subscribe news")
+	f.connect(1, "ann").lastReply("subscribe news")
 	f.connect(1, "bob")
 	for _, step := range []struct {
 		from           *fleetClient

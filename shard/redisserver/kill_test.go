@@ -33,9 +33,9 @@ func TestClientKillSelectsTheClientsThatTheCallerMayKill(t *testing.T) {
 		f := newFleet(t)
 		caller := f.connect(0, test.user)
 		f.connect(1, "ann")
-		f.connect(2, "ann").last("subscribe news")
+		f.connect(2, "ann").lastReply("subscribe news")
 		f.connect(2, "bob")
-		reply := caller.last(test.pipeline)
+		reply := caller.lastReply(test.pipeline)
 		f.pass(5 * time.Millisecond)
 		var killed []int
 		for i, c := range f.clients {

@@ -25,11 +25,11 @@ func TestMonitorQuotesAsRedisDoes(t *testing.T) {
 
 	f := newFleet(t)
 	m, c := f.monitor(0, "admin"), f.connect(1, "ann")
-	c.last(line.String())
+	c.lastReply(line.String())
 	m.shows("[1 client:2] " + want)
-	c.last("set k " + strings.Repeat("v", maxMonitoredWord+7))
+	c.lastReply("set k " + strings.Repeat("v", maxMonitoredWord+7))
 	m.shows(`[1 client:2] "set" "k" "` + strings.Repeat("v", maxMonitoredWord) + `... (7 more bytes)"`)
-	c.last("del" + strings.Repeat(" k", maxMonitoredLine))
+	c.lastReply("del" + strings.Repeat(" k", maxMonitoredLine))
 	f.pass(2 * idlePollInterval)
 	if len(m.out) > maxMonitoredLine+100 || !strings.HasSuffix(string(m.out), " more arguments)\"\r\n") {
 		t.Errorf("a line of %d bytes", len(m.out))

@@ -35,10 +35,10 @@ func TestMonitorShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	f := newFleet(t)
 	f.rights[[2]string{"ann", "t"}] = 0
 	admin, ann, bob := f.monitor(0, "admin"), f.monitor(1, "ann"), f.connect(2, "bob")
-	bob.last("set shared 1;echo private;select 0;set secret 2;publish secret 3;nonsense;get")
+	bob.lastReply("set shared 1;echo private;select 0;set secret 2;publish secret 3;nonsense;get")
 	admin.shows(`[1 client:3] "set" "shared" "1"`, `[1 client:3] "echo" "private"`, `[0 client:3] "select" "0"`,
 		`[0 client:3] "set" "secret" "2"`, `[0 client:3] "publish" "secret" "3"`)
-	f.connect(2, "ann").last("ping")
+	f.connect(2, "ann").lastReply("ping")
 	ann.shows(`[1 client:3] "set" "shared" "1"`, `[1 client:4] "ping"`)
 
 	f.rights[[2]string{"ann", proto.LayoutSingle}] = 0
@@ -47,7 +47,7 @@ func TestMonitorShowsOnlyWhatItsUserMayRead(t *testing.T) {
 		t.Errorf("the monitor without permissions was closed with %v", ann.closed)
 	}
 	f.connect(0, "ann").expect([][2]string{{"monitor", "^-NOPERM"}, {"client info", "flags=N"}})
-	admin.last("auth ann ann")
+	admin.lastReply("auth ann ann")
 	f.pass(2 * idlePollInterval)
 	if admin.closed != errMonitorRevoked {
 		t.Errorf("the monitor with another login was closed with %v", admin.closed)
@@ -59,7 +59,7 @@ func TestMonitorOfAHalfClosedConnectionIsAnsweredAndEnds(t *testing.T) {
 	f := newFleet(t)
 	for _, user := range []string{"admin", "ann"} {
 		c := f.connect(0, user)
-		c.last("get k")
+		c.lastReply("get k")
 		c.out = nil
 		_, _, _ = c.conn.Data(encode("monitor"))
 		c.conn.PeerEnded()
@@ -75,7 +75,7 @@ func TestMonitorShowsNoPasswords(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	m := f.monitor(0, "admin")
-	f.connect(1, "ann").last("auth pw;AUTH ann pw;hello 2 setname auth auth ann pw;hello 9 auth ann pw;" +
+	f.connect(1, "ann").lastReply("auth pw;AUTH ann pw;hello 2 setname auth auth ann pw;hello 9 auth ann pw;" +
 		"config set requirepass pw;acl setuser ann >pw;sentinel set m auth-pass pw;migrate h 1 k 0 0 auth pw;get auth")
 	const hidden = ` "(redacted)"`
 	m.shows(`[1 client:2] "auth"`+hidden, `[1 client:2] "AUTH"`+hidden+hidden,
@@ -86,16 +86,16 @@ func TestMonitorCatchesUpWithASilentServerAndEndsWithReset(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	m, c := f.monitor(0, "admin"), f.connect(1, "ann")
-	c.last("get a")
+	c.lastReply("get a")
 	m.shows(`[1 client:2] "get" "a"`)
 	f.silent[1] = true
-	c.last("get b")
+	c.lastReply("get b")
 	m.shows()
 	f.silent[1] = false
 	m.shows(`[1 client:2] "get" "b"`)
 
 	m.expect([][2]string{{"get a", monitorUsesKeys}, {"client info", "flags=O"}, {"reset", "RESET"}, {"get a", `^\$-1$`}})
-	c.last("get c")
+	c.lastReply("get c")
 	m.shows()
 	f.pass(inspect.WatchLease)
 	if slices.ContainsFunc(f.loops, (*inspect.Loop).Watched) {
@@ -109,7 +109,7 @@ func TestSlowMonitorIsDisconnectedAndKeepsNoMemory(t *testing.T) {
 	f.conn.server.Memory, f.loops[1].Server.Memory = budget, budget
 	stuck, c := f.monitor(0, "admin"), f.connect(1, "ann")
 	stuck.out = make([]byte, maxUnsentMessages+1)
-	c.last("ping")
+	c.lastReply("ping")
 	f.pass(2 * idlePollInterval)
 	if stuck.closed != errSlowSubscriber {
 		t.Errorf("the monitor that does not read was closed with %v", stuck.closed)
@@ -117,7 +117,7 @@ func TestSlowMonitorIsDisconnectedAndKeepsNoMemory(t *testing.T) {
 	stuck.conn.Closed()
 
 	behind := f.monitor(0, "admin")
-	c.last(strings.Repeat("echo "+strings.Repeat("x", maxMonitoredWord)+";", 2100) + "ping")
+	c.lastReply(strings.Repeat("echo "+strings.Repeat("x", maxMonitoredWord)+";", 2100) + "ping")
 	f.pass(2 * idlePollInterval)
 	if behind.closed != errSlowMonitor {
 		t.Errorf("the monitor that has missed commands was closed with %v", behind.closed)

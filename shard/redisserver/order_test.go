@@ -84,22 +84,22 @@ func (p *partition) apply(t testing.TB, store *mem.Store, batch []byte) {
 
 // fakeHost is a connection's event loop that the test steps by hand.
 type fakeHost struct {
-	t       testing.TB
-	r       *rand.Rand
-	conn    *Conn
-	out     []byte
-	reset   bool // the client has reset the connection
-	now     int64
-	timers  []timer
-	parts   []*partition
-	queues  [][]*event // to each partition, in order
-	soon    bool
-	held    bool
-	closed  error
-	lookups atomic.Int32 // of routes at the metas
-	refuses int          // percentage of requests refused
-	ids     *WriteIDs    // nil: the cluster version has none
-	loop    *inspect.Loop
+	t              testing.TB
+	r              *rand.Rand
+	conn           *Conn
+	out            []byte
+	reset          bool // the client has reset the connection
+	now            int64
+	timers         []timer
+	parts          []*partition
+	queues         [][]*event // to each partition, in order
+	soon           bool
+	held           bool
+	closed         error
+	lookups        atomic.Int32 // of routes at the metas
+	refusalPercent int          // percentage of requests refused
+	ids            *WriteIDs    // nil: the cluster version has none
+	loop           *inspect.Loop
 }
 
 type timer struct {
@@ -230,7 +230,7 @@ func (h *fakeHost) serve(p *partition, queue *[]*event) {
 		if e.ready || !e.call.Code.IsWrite() && h.r.IntN(2) == 0 { // writes overtake a read from storage
 			continue
 		}
-		if h.r.IntN(100) < h.refuses {
+		if h.r.IntN(100) < h.refusalPercent {
 			*queue = append((*queue)[:i:i], (*queue)[i+1:]...)
 			h.answer(e, proto.ErrInvalidState, nil)
 			return
@@ -314,11 +314,11 @@ func (h *fakeHost) run(input []byte) {
 	}
 }
 
-// TestOrder compares the replies to pipelined commands with those of sequential execution.
-func TestOrder(t *testing.T) {
+// TestPipelinedRepliesMatchSequentialExecution compares the replies to pipelined commands with those of sequential execution.
+func TestPipelinedRepliesMatchSequentialExecution(t *testing.T) {
 	for seed := range uint64(60) {
 		h := newFakeHost(t, seed)
-		h.refuses = int(seed%3) * 15
+		h.refusalPercent = int(seed%3) * 15
 		var input []byte
 		var lines []string
 		for range 150 {
@@ -327,7 +327,7 @@ func TestOrder(t *testing.T) {
 				"set " + k() + " " + fmt.Sprint(h.r.IntN(100)), "get " + k(), "incr " + k(), "append " + k() + " x", "del " + k(), "strlen " + k(),
 				"hset " + k() + " f " + k(), "hgetall " + k(), "getset " + k() + " 5", "ping", "exists " + k(), "nonsense",
 			}[h.r.IntN(12)]
-			if h.refuses == 0 && h.r.IntN(8) == 0 {
+			if h.refusalPercent == 0 && h.r.IntN(8) == 0 {
 				line = "mget " + k() + " " + k() + " " + k()
 			}
 			lines = append(lines, line)
@@ -384,7 +384,7 @@ func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
 	const keys = 4 * hashBuckets
 	for seed := range uint64(10) {
 		h := newFakeHost(t, seed)
-		h.refuses = 20
+		h.refusalPercent = 20
 		var input []byte
 		for i := range keys {
 			input = fmt.Appendf(input, "set {%d}k%d v\r\n", i/2, i)

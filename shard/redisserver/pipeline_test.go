@@ -160,10 +160,10 @@ func withoutRandomParts(line, reply string) string {
 func TestPipelineEqualsSequentialExecution(t *testing.T) {
 	for seed := range uint64(90) {
 		h, model := newLoginHost(t, seed), newLoginHost(t, seed)
-		h.refuses = int(seed%3) * 10
-		lines := randomPipeline(h.r, h.refuses == 0)
+		h.refusalPercent = int(seed%3) * 10
+		lines := randomPipeline(h.r, h.refusalPercent == 0)
 		h.run(encode(lines...))
-		h.refuses = 0
+		h.refusalPercent = 0
 		for _, db := range []string{"0", "1", "2"} {
 			final := []string{"select " + db, "keys *", "mget a b c {t}a {t}b"}
 			h.run(encode(final...))
@@ -247,7 +247,7 @@ func TestUnknownOutcomeIsNeverRetried(t *testing.T) {
 			if len(h.sent) > len(tc.codes) {
 				t.Errorf("%d requests were sent again", len(h.sent)-len(tc.codes))
 			}
-			got := h.ending()
+			got := h.repliesAndHangUp()
 			for i, want := range tc.want {
 				if i >= len(got) || !strings.HasPrefix(got[i], want) {
 					t.Fatalf("got %q, want %q", got, tc.want)

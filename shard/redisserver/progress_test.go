@@ -8,7 +8,7 @@ import (
 )
 
 // A call's time limit restarts with the latest execution of any earlier call.
-func TestProgressOfEarlierCalls(t *testing.T) {
+func TestEarlierCallsRestartTheTimeLimit(t *testing.T) {
 	const inFlight = 40
 	random := rand.New(rand.NewPCG(1, 2))
 	var p progress

@@ -25,7 +25,7 @@ func (hubLoop) Account(table int32) *fairshare.Account {
 	return fairshare.NewLedger(new(fairshare.Activity)).Account(table)
 }
 
-func TestSubscriberMode(t *testing.T) {
+func TestRESP2SubscriberGetsMessagesAndRunsFewCommands(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	s := w.client("subscribe a b a;psubscribe a*;ssubscribe a")
@@ -53,7 +53,7 @@ func TestSubscriberMode(t *testing.T) {
 	}
 }
 
-func TestPushesInRESP3(t *testing.T) {
+func TestRESP3SubscriberGetsPushesBetweenReplies(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	s := w.client("hello 3")
@@ -82,7 +82,7 @@ func TestSubscribersNeedTheReadPermission(t *testing.T) {
 	stranger.got("+PONG " + denied + " " + denied)
 }
 
-func TestSubscriberLimits(t *testing.T) {
+func TestSubscriberIsLimitedInPatternsAndUnreadOutput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	s := w.client("psubscribe a " + strings.Repeat("*", 1025))
@@ -168,7 +168,7 @@ func TestNotificationsOfAnotherTableCannotBeForged(t *testing.T) {
 	p.got(":1")
 }
 
-func TestConfiguringNotifications(t *testing.T) {
+func TestConfigGetsAndSetsKeyspaceNotifications(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	c := w.client("config get notify-*;config set notify-keyspace-events Egx")

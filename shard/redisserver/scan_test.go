@@ -17,7 +17,7 @@ func scanAll(t *testing.T, h *fakeHost, command, cursor string) (seen map[string
 	for ; steps == 0 || cursor != "0"; steps++ {
 		s := h.conn.server
 		h.conn = New(&Server{Limits: timelimit.Default(), Routes: s.Routes, Tables: s.Tables, MaxPendingCommands: s.MaxPendingCommands, MaxBytes: s.MaxBytes}, h, 1, 1)
-		words := strings.Fields(h.last(fmt.Sprintf(command, cursor)))
+		words := strings.Fields(h.lastReply(fmt.Sprintf(command, cursor)))
 		for len(words) > 0 && words[0] == "*1" { // the reply of EXEC
 			words = words[1:]
 		}
@@ -37,13 +37,13 @@ func TestCursorsWorkOnAnyServer(t *testing.T) {
 	h := newFakeHost(t, 1)
 	const keys, members = 100, 2500
 	for i := range keys - 1 {
-		h.last(fmt.Sprintf("set a-key-with-a-long-common-prefix-%d 1", i))
+		h.lastReply(fmt.Sprintf("set a-key-with-a-long-common-prefix-%d 1", i))
 	}
 	add := "sadd s"
 	for i := range members {
 		add += fmt.Sprintf(" member-%d", i)
 	}
-	h.last(add)
+	h.lastReply(add)
 	for _, tc := range []struct {
 		command, cursor string
 		want            int

@@ -141,7 +141,7 @@ func TestPushWaitsForAnEarlierWriteToAnotherTable(t *testing.T) {
 	}
 }
 
-func TestEveryCommandEndsOnceWhateverBecomesOfItsTable(t *testing.T) {
+func TestEveryCommandEndsOnceWhenItsTableChanges(t *testing.T) {
 	t.Parallel()
 	changes := map[string]func(*catalogHost){
 		"drop":       func(h *catalogHost) { delete(h.tables, "t") },
@@ -219,7 +219,7 @@ var layoutDependent = []string{
 	"blpop a b 0.01", `blpop "" 0.01`, "xread block 10 streams a b 0 0",
 }
 
-func TestEveryCommandOnAMissingTableSaysSo(t *testing.T) {
+func TestEveryCommandReportsAMissingTable(t *testing.T) {
 	t.Parallel()
 	for _, layout := range allLayouts {
 		for _, table := range []string{"t", "never"} {

@@ -82,7 +82,7 @@ func TestScriptsAreFoundThroughAnyServer(t *testing.T) {
 	h.check("*2 :0 :1", "script exists "+incr+" "+get)
 }
 
-func TestScriptsInTransactions(t *testing.T) {
+func TestScriptsLoadAndRunInTransactions(t *testing.T) {
 	h := newScriptHost(t, 1)
 	incr := shaOf(incrScript)
 	h.check("+OK"+strings.Repeat(" +QUEUED", 5)+" *5 "+unknownSHA+" $40 "+incr+" :1 :2 :7",
@@ -109,7 +109,7 @@ func TestPipelinedScriptsKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestScriptsOfAReader(t *testing.T) {
+func TestReadOnlyUserRunsOnlyScriptsThatRead(t *testing.T) {
 	h := newScriptHost(t, 1)
 	h.check(":1", "incr a")
 	h.readOnly = true
@@ -129,7 +129,7 @@ func TestKnownScriptsOutliveTheirPartition(t *testing.T) {
 	h.check(":1 $1 1", "evalsha "+shaOf(incrScript)+" 1 a", "eval "+getScript+" 1 a")
 }
 
-func TestScriptsInASingleTable(t *testing.T) {
+func TestScriptsSeeTheWholeTableInTheSingleLayout(t *testing.T) {
 	h := newScriptHost(t, 1)
 	h.check("+OK +OK :1 +OK", "select 1", "set db 1", "hset old f v", "set gone 1")
 	h.check("*3 :3 *1 $3 new *2 $1 0 *1 $3 old", `eval "redis.call('rename', 'gone', 'new') `+

@@ -30,7 +30,7 @@ func TestUnknownListOfDatabasesCausesNoWrongWrite(t *testing.T) {
 		{"select 0;info keyspace", "db0:keys=1,"},
 		{"config get databases", `\$1 1$`},
 	})
-	got := h.last("select 3;set a 2")
+	got := h.lastReply("select 3;set a 2")
 	for steps := 0; h.closed == nil && steps < 1000; steps++ {
 		h.step()
 	}

@@ -20,7 +20,7 @@ func nameMaster(s *Server, servers ...sentinel.Server) {
 	s.Sentinel.View.Store(&sentinel.View{Self: thisServer.Node, Servers: servers})
 }
 
-func TestSentinelReplies(t *testing.T) {
+func TestSentinelReportsMasterAndReplicas(t *testing.T) {
 	t.Parallel()
 	h := newFakeHost(t, 1)
 	h.expect([][2]string{{"sentinel masters", `^\*0$`}})

@@ -55,7 +55,7 @@ func TestPredisSkipsTheReplicasOfTheRedisPort(t *testing.T) {
 	nameMaster(h.conn.server, thisServer, sentinel.Server{Node: proto.NodeID{2}, Host: "::1", Port: 2})
 	h.expect([][2]string{{"sentinel slaves m", `name \$7 \[::1\]:2 \$2 ip \$3 ::1 .* flags \$5 slave `}})
 	// Two headers precede the elements, each of which has a length and a value.
-	if tenth := strings.Fields(h.last("sentinel slaves m"))[2+2*9+1]; tenth != "disconnected" {
+	if tenth := strings.Fields(h.lastReply("sentinel slaves m"))[2+2*9+1]; tenth != "disconnected" {
 		t.Errorf("Predis takes %q for the flags", tenth)
 	}
 }

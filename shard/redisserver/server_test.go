@@ -12,8 +12,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// last runs commands separated by ";" and returns the last reply, with spaces for line ends.
-func (h *fakeHost) last(pipeline string) string {
+// lastReply runs commands separated by ";" and returns the last reply, with spaces for line ends.
+func (h *fakeHost) lastReply(pipeline string) string {
 	h.run(encode(strings.Split(pipeline, ";")...))
 	replies := h.replies()
 	return strings.TrimSpace(strings.ReplaceAll(replies[len(replies)-1], "\r\n", " "))
@@ -23,13 +23,13 @@ func (h *fakeHost) last(pipeline string) string {
 func (h *fakeHost) expect(steps [][2]string) {
 	h.t.Helper()
 	for _, step := range steps {
-		if got := h.last(step[0]); !regexp.MustCompile(step[1]).MatchString(got) {
+		if got := h.lastReply(step[0]); !regexp.MustCompile(step[1]).MatchString(got) {
 			h.t.Errorf("%s: got %q, want %q", step[0], got, step[1])
 		}
 	}
 }
 
-func TestSingleLayout(t *testing.T) {
+func TestSingleLayoutActsAsStandaloneRedis(t *testing.T) {
 	t.Parallel()
 	newFakeHost(t, 1, "single").expect([][2]string{
 		{"rename a b", "^-CROSSSLOT .*redis.layout=single"},
@@ -83,7 +83,7 @@ func TestInfoAndDBSizeCountALargeTable(t *testing.T) {
 		for i := range 500 {
 			fmt.Fprintf(&line, " {%d}%d v", batch, i)
 		}
-		h.last("mset" + line.String())
+		h.lastReply("mset" + line.String())
 	}
 	size := [2]string{"dbsize", fmt.Sprintf("^:%d$", keys)}
 	h.expect([][2]string{size, {"info keyspace", fmt.Sprintf("keys=%d,", keys)}})
@@ -140,7 +140,7 @@ func TestClientListShowsOtherConnections(t *testing.T) {
 	connect := func(id int64, pipeline string) *loginHost {
 		other := &loginHost{fakeHost: &fakeHost{t: t, r: h.r, parts: h.parts, queues: h.queues, loop: h.loop}}
 		other.conn = New(server, other, id, 1)
-		other.last(pipeline)
+		other.lastReply(pipeline)
 		return other
 	}
 	worker := connect(7, "auth ann ann;client setname worker;multi;get a")
@@ -167,7 +167,7 @@ func TestWriteWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
 	}
 
 	refusing := newFakeHost(t, 1)
-	refusing.refuses = 100
+	refusing.refusalPercent = 100
 	refusing.expect([][2]string{{"incr a", "^-LOADING .*not executed$"}})
 }
 

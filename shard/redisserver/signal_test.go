@@ -14,8 +14,8 @@ import (
 // hangUp stands for a connection that is closed in place of a reply.
 const hangUp = "hang-up"
 
-// ending returns the replies of a connection, followed by hangUp after an unknown outcome.
-func (h *fakeHost) ending() []string {
+// repliesAndHangUp returns the replies of a connection, followed by hangUp after an unknown outcome.
+func (h *fakeHost) repliesAndHangUp() []string {
 	if errors.Is(h.closed, ErrUnknownOutcome) {
 		return append(h.replies(), hangUp)
 	}
@@ -43,7 +43,7 @@ func TestTimeoutInvitesOnlyAHarmlessResend(t *testing.T) {
 	}
 }
 
-func TestOutageSignals(t *testing.T) {
+func TestOutageReplyDependsOnTheWritesOfThePipeline(t *testing.T) {
 	t.Parallel()
 	const refused, lost = proto.ErrInvalidState, proto.ErrTimeout
 	// Keys: D is in the failed partition, and U in another.
@@ -76,7 +76,7 @@ func TestOutageSignals(t *testing.T) {
 		h.conn.server.AllowFlush = true
 		h.refuse(tc.failure, 0)
 		h.run(encode(strings.Split(keys.Replace(tc.pipeline), ";")...))
-		if got := h.ending(); !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
+		if got := h.repliesAndHangUp(); !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
 			t.Errorf("%s, failure %d: got %q, want %q", tc.pipeline, tc.failure, got, tc.want)
 		}
 	}
@@ -111,7 +111,7 @@ func TestScriptCommandsSignalAnOutage(t *testing.T) {
 		h := newQueueHost(t, 0)
 		h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrInvalidState }
 		h.run(encode(strings.Split(pipeline, ";")...))
-		if got := h.ending(); !slices.EqualFunc(got, want, strings.HasPrefix) {
+		if got := h.repliesAndHangUp(); !slices.EqualFunc(got, want, strings.HasPrefix) {
 			t.Errorf("%s: got %q, want %q", pipeline, got, want)
 		}
 	}
@@ -173,7 +173,7 @@ func TestNoCommandStartsAfterAnUnknownOutcome(t *testing.T) {
 	_, _, _ = h.conn.Data(input[n:])
 	h.answer(h.sent[0], proto.ErrOK, valueResult([]byte(":1\r\n")))
 	h.conn.Resume()
-	if got := h.ending(); !slices.Equal(got, []string{":1\r\n", hangUp}) || len(h.sent) != sent {
+	if got := h.repliesAndHangUp(); !slices.Equal(got, []string{":1\r\n", hangUp}) || len(h.sent) != sent {
 		t.Errorf("got %q, and %d further requests", got, len(h.sent)-sent)
 	}
 }

@@ -8,32 +8,32 @@ import (
 	"pegasus/netcore/proto"
 )
 
-const wideKeys = 2*maxSplitWindow + 10
+const manyKeys = 2*maxSplitWindow + 10
 
-// wide returns a command with wideKeys arguments of a format.
-func wide(name, format string) string {
+// commandWithManyKeys returns a command with manyKeys arguments of a format.
+func commandWithManyKeys(name, format string) string {
 	var line strings.Builder
-	for i := range wideKeys {
+	for i := range manyKeys {
 		fmt.Fprintf(&line, " "+format, i)
 	}
 	return name + line.String()
 }
 
-func TestWideCommandsKeepTheirOrder(t *testing.T) {
+func TestCommandsWithManyKeysKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	last := fmt.Sprint(wideKeys - 1)
+	last := fmt.Sprint(manyKeys - 1)
 	newFakeHost(t, 1).expect([][2]string{
-		{wide("mset", "k%d %[1]d") + ";get k" + last, " " + last + "$"},
-		{wide("mget", "k%d"), fmt.Sprintf(`^\*%d \$1 0 .* %s$`, wideKeys, last)},
-		{wide("del", "k%d") + ";set k" + last + " 1;dbsize", "^:1$"},
+		{commandWithManyKeys("mset", "k%d %[1]d") + ";get k" + last, " " + last + "$"},
+		{commandWithManyKeys("mget", "k%d"), fmt.Sprintf(`^\*%d \$1 0 .* %s$`, manyKeys, last)},
+		{commandWithManyKeys("del", "k%d") + ";set k" + last + " 1;dbsize", "^:1$"},
 	})
 }
 
-func TestWideCommandStopsAtAFailure(t *testing.T) {
+func TestCommandWithManyKeysStopsAtAFailure(t *testing.T) {
 	t.Parallel()
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
-	if _, _, err := h.conn.Data(encode(wide("del", "k%d"))); err != nil || len(h.sent) != initialWindow {
+	if _, _, err := h.conn.Data(encode(commandWithManyKeys("del", "k%d"))); err != nil || len(h.sent) != initialWindow {
 		t.Fatalf("%d requests before any reply, want %d (%v)", len(h.sent), initialWindow, err)
 	}
 	h.answer(h.sent[0], proto.ErrDiskInsufficient, nil)

@@ -11,7 +11,7 @@ import (
 
 // Every command gets exactly one reply, also on the paths that refuse it: a missing reply would
 // shift all later ones. Each case is a pipeline, and the beginning of its last reply.
-func TestLastReplyOfAPipeline(t *testing.T) {
+func TestEveryCommandOfAPipelineGetsOneReply(t *testing.T) {
 	t.Parallel()
 	longKey := strings.Repeat("k", engine.MaxHashKeyLen+1)
 	const abort = "-EXECABORT"

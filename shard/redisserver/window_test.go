@@ -113,7 +113,7 @@ func TestSlowPartsOfACommandAreNotFailed(t *testing.T) {
 		for i := range keys {
 			command = fmt.Append(command, " k", i)
 		}
-		if got, want := h.last(string(command)), fmt.Sprint(":", keys*(keys+1)/2); got != want {
+		if got, want := h.lastReply(string(command)), fmt.Sprint(":", keys*(keys+1)/2); got != want {
 			t.Errorf("%d keys: got %q, want %q", keys, got, want)
 		}
 	}
@@ -318,7 +318,7 @@ func TestRecoveredPartitionIsTriedWhileAnotherIsDown(t *testing.T) {
 		h.expect([][2]string{{recovered, "^-"}})
 		h.refuse(proto.ErrInvalidState, 0)
 		recovery(h)
-		if got := h.last(down + ";" + recovered); got[0] != ':' {
+		if got := h.lastReply(down + ";" + recovered); got[0] != ':' {
 			t.Errorf("after %s: %q", name, got)
 		}
 	}

@@ -346,14 +346,16 @@ func TestWriteInDoubtIsNeverReportedAsRefused(t *testing.T) {
 				}
 			}
 			if !h.endedUnknown() {
-				t.Errorf("%s, then %v: got %q", command, code, h.ending())
+				t.Errorf("%s, then %v: got %q", command, code, h.repliesAndHangUp())
 			}
 			h.expectReleased()
 		}
 	}
 }
 
-func (h *failoverHost) endedUnknown() bool { return slices.Equal(h.ending(), []string{hangUp}) }
+func (h *failoverHost) endedUnknown() bool {
+	return slices.Equal(h.repliesAndHangUp(), []string{hangUp})
+}
 
 func TestWriteInDoubtIsNotRepeatedInAnotherTable(t *testing.T) {
 	t.Parallel()
@@ -498,7 +500,7 @@ func TestClientThatDoesNotReadHoldsBackNoAcknowledgement(t *testing.T) {
 	h.expectReplies(":1 :2")
 }
 
-func TestTimeLimitsWithWriteIDs(t *testing.T) {
+func TestWriteWithAnIDWaitsForAFailoverButNotForOverload(t *testing.T) {
 	t.Parallel()
 	for refusal, limit := range map[proto.ErrCode]time.Duration{
 		proto.ErrInvalidState: FailoverTimeout, proto.ErrTimeout: FailoverTimeout, silence: FailoverTimeout, proto.ErrBusy: RequestTimeout,
