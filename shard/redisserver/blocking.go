@@ -20,8 +20,8 @@ type blockingSpec struct {
 	// attemptFor returns the command to try for a key. With joint it covers all keys.
 	attemptFor           func(key []byte) [][]byte
 	attemptCoversAllKeys bool
-	// convertResult converts the reply to an attempt, or returns nil if it found nothing. key is nil for
-	// the opening. With again, all keys are tried again at once.
+	// convertResult converts the reply to an attempt, or returns nil if it found nothing. key is
+	// nil for the opening. With again, all keys are tried again at once.
 	convertResult func(key, text []byte, waited bool) (reply []byte, again bool)
 }
 

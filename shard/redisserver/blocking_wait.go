@@ -27,8 +27,8 @@ const (
 	// pollInterval is the time between attempts while a primary accepts no wait, because it is of
 	// an earlier release or its queues are full.
 	pollInterval = 100 * time.Millisecond
-	// keyWaitBytes estimates the memory of a key besides its name. A command reserves that of its
-	// keys from maxUnreservedWaitBytes on.
+	// keyWaitBytes estimates the memory of a key besides its name. A command reserves the memory of
+	// its keys if that exceeds maxUnreservedWaitBytes.
 	keyWaitBytes           = 256
 	maxUnreservedWaitBytes = 4 << 10
 )
@@ -283,7 +283,7 @@ func (b *blockedCommand) sendWait(i int, now int64) {
 		b.handleWaitFailure(w, route.Late, proto.ErrOK)
 	default:
 		req := blocking.Request{Waiter: b.waiterID, Key: w.key, Queue: b.queueName, Age: time.Duration(now - b.startedAt), Tried: w.wasTried}
-		w.keyIndex, w.wasTried, w.mayBeQueued = i, false, true // a repeated request must not end a later turn
+		w.keyIndex, w.wasTried, w.mayBeQueued = i, false, true // a repeat must not report the attempt again
 		if !b.send(&w.blockingRequest, proto.CodeRedisWait, w.hashKey, proto.AppendArgs(nil, &req, 1)) {
 			b.handleWaitFailure(w, route.Unsent, proto.ErrOK)
 		}
@@ -336,7 +336,7 @@ func (b *blockedCommand) send(r *blockingRequest, code proto.Code, hash, args []
 	if address == "" {
 		return false
 	}
-	// The sequence number is that of an ended call, so Conn.Reply passes the reply to take.
+	// The sequence number is that of an ended call, so Conn.Reply passes the reply to b.
 	call := Call{Code: code, Seq: c.calls.unusedSeq(), Hash: proto.KeyHash(hash), Args: args, timeLeft: c.server.Limits.Reply}
 	g := proto.GPID{App: view.Map.App, Part: r.partition}
 	if code.TakesID() {

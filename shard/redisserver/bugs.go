@@ -8,9 +8,11 @@ type Bug string
 const (
 	// WaitOutFailover breaks the rule that an outage stops the connection of a departed client.
 	WaitOutFailover Bug = "port-waits-out-failover"
-	// DropInputAtHalfClose breaks the rule that all commands before the end of the input are served.
+	// DropInputAtHalfClose breaks the rule that all commands before the end of the input are
+	// served.
 	DropInputAtHalfClose Bug = "port-drops-input-at-half-close"
-	// EmptyWithoutRead breaks the rule that a blocking command answers nil only after an empty read.
+	// EmptyWithoutRead breaks the rule that a blocking command answers nil only after an empty
+	// read.
 	EmptyWithoutRead Bug = "port-answers-empty-without-read"
 	// TrustRoutes breaks the rule that primaries confirm the share of the keys that a walk reads.
 	TrustRoutes Bug = "port-walks-by-stale-routes"
@@ -25,9 +27,11 @@ const (
 	OvertakeCrossing Bug = "port-overtakes-crossing"
 	// SpreadAllAtOnce breaks the rule that calls are sent one by one after a change to spread.
 	SpreadAllAtOnce Bug = "port-resends-together-after-spread"
-	// ResendToSelectedTable breaks the rule that a queued write keeps its table when its batch fails.
+	// ResendToSelectedTable breaks the rule that a queued write keeps its table when its batch
+	// fails.
 	ResendToSelectedTable Bug = "port-resends-to-selected-table"
-	// SkipEndOfSplitCall breaks the rule that a call that is split for a new layout ends as any other.
+	// SkipEndOfSplitCall breaks the rule that a call that is split for a new layout ends as any
+	// other.
 	SkipEndOfSplitCall Bug = "port-skips-end-of-split-call"
 )
 

@@ -51,10 +51,11 @@ type Call struct {
 	reservedBytes    int           // bytes in callList.memory
 	exceedsBudget    bool          // the budget had no room for them
 
-	// beforeAttempt, unless nil, adapts the request to the routes of each attempt, or returns its reply.
+	// beforeAttempt, unless nil, adapts the request to the routes of each attempt, or returns its
+	// reply.
 	beforeAttempt func(*route.Map) (reply []byte)
-	// convertReply converts a reply for the client; nil passes it on unchanged. If done is false, the call
-	// continues with another request.
+	// convertReply converts a reply for the client; nil passes it on unchanged. If done is false,
+	// the call continues with another request.
 	convertReply func(c *Call, text []byte) (reply []byte, done bool)
 	// onResult receives the encoded result or the error reply of a call that is a step of a task.
 	onResult func(result, failure []byte)
@@ -82,8 +83,8 @@ type callList struct {
 	rand route.Rand
 	// layout is the layout for which the latest command was routed.
 	layout keystore.Layout
-	// hasRebuiltCall says that a call was rebuilt for another layout, and is not counted as later commands
-	// expect.
+	// hasRebuiltCall says that a call was rebuilt for another layout, and is not counted as later
+	// commands expect.
 	hasRebuiltCall bool
 
 	active  []*Call // the calls in flight, by sequence number
@@ -122,11 +123,11 @@ const hashBuckets = 64
 // maxReusedArgBytes is the largest argument buffer that is reused.
 const maxReusedArgBytes = 16 << 10
 
-// maxUnreservedArgBytes is the size up to which arguments are not reserved from the budget, so that ordinary
-// commands touch no memory that the loops share.
+// maxUnreservedArgBytes is the size up to which arguments are not reserved from the budget, so that
+// ordinary commands touch no memory that the loops share.
 const maxUnreservedArgBytes = 512
 
-// new returns a call of a command with a scope. The caller has to start it.
+// new returns a call for a command with the given scope. The caller must start it.
 func (l *callList) new(in *scope) *Call {
 	if l.head == len(l.active) {
 		l.active, l.head = l.active[:0], 0
@@ -144,7 +145,7 @@ func (l *callList) new(in *scope) *Call {
 	return c
 }
 
-// unusedSeq returns a sequence number that is the place of no call.
+// unusedSeq returns a sequence number that belongs to no call.
 func (l *callList) unusedSeq() int32 {
 	unused := l.new(&scope{})
 	l.remove(unused)
@@ -153,7 +154,7 @@ func (l *callList) unusedSeq() int32 {
 
 func (l *callList) indexOf(firstSeq int32) int { return len(l.active) - 1 - int(l.lastSeq-firstSeq) }
 
-// find returns the call at a place, or nil if it has ended.
+// find returns the call with a firstSeq, or nil if it has ended.
 func (l *callList) find(firstSeq int32) *Call {
 	i := l.indexOf(firstSeq)
 	if i < l.head || i >= len(l.active) {
@@ -182,7 +183,8 @@ func (l *callList) renumber(call *Call) {
 
 // end is the only way in which a call that has started ends. It reverts the counts of the call, and
 // passes the result or reply to Call.onResult, or else answers the command. While the connection is
-// open, a call without Call.onResult gets here only through finish, so Call.convertReply sees its last reply.
+// open, a call without Call.onResult gets here only through finish, so Call.convertReply sees its
+// last reply.
 func (l *callList) end(call *Call, result, reply []byte) {
 	c, number, part := l.conn, call.replyNumber, call.replyPart
 	answers := call.onResult == nil && !call.isSuperseded && !c.closed
@@ -250,7 +252,7 @@ func (l *callList) activeCounter(call *Call) *uint16 {
 	return &l.activeByBucket[kind][call.Hash%hashBuckets]
 }
 
-// hasActiveRead and writing report whether such a call may be in flight for a partition hash.
+// hasActiveRead and hasActiveWrite report whether such a call may be active for a partition hash.
 func (l *callList) hasActiveRead(hash uint64) bool  { return l.activeByBucket[0][hash%hashBuckets] > 0 }
 func (l *callList) hasActiveWrite(hash uint64) bool { return l.activeByBucket[1][hash%hashBuckets] > 0 }
 
@@ -284,8 +286,8 @@ func (l *callList) start(call *Call) {
 	}
 }
 
-// canSendNow reports whether a call may be sent now. While the server is short of memory, a connection
-// has one large call in flight.
+// canSendNow reports whether a call may be sent now. While the server is short of memory, a
+// connection has one large call in flight.
 func (l *callList) canSendNow(call *Call, now int64) bool {
 	oldest := now
 	if first := l.active[l.head]; first.inFlight {
@@ -376,8 +378,9 @@ func (l *callList) send(call *Call) {
 	l.conn.host.Send(call, g, address)
 }
 
-// markOvertaken records that a write was, or may have been, executed before earlier writes to its key
-// were answered. A write with an ID is never overtaken; see chain.
+// markOvertaken records that a write was, or may have been, executed before earlier writes to its
+// key were answered. A write with an ID is never overtaken, because it is chained to its
+// predecessor.
 func (l *callList) markOvertaken(call *Call) {
 	if *l.activeCounter(call) == 1 || call.crossTag != nil {
 		return
@@ -433,7 +436,8 @@ func (l *callList) resume() {
 	l.sendWaiting()
 }
 
-// finish ends a call with its reply. No refusal is true of a write that is in doubt.
+// finish passes a reply to Call.convertReply, and ends the call unless that continues it. A write
+// that is in doubt gets an unknown outcome instead, because an earlier attempt may have succeeded.
 func (l *callList) finish(call *Call, text []byte) {
 	if call.retry.InDoubt() {
 		l.finishWithUnknownOutcome(call)
@@ -480,8 +484,8 @@ func (l *callList) rehash(call *Call, hash uint64) {
 	*l.activeCounter(call)++
 }
 
-// prepareCall returns a call for commands of one hash key. A read goes through the write path while a
-// write to the same hash key is in flight, to keep their order.
+// prepareCall returns a call for commands of one hash key. A read goes through the write path while
+// a write to the same hash key is in flight, to keep their order.
 func (c *Conn) prepareCall(in *scope, number uint64, part int, write bool, hash []byte, req *proto.RedisRequest) *Call {
 	call := c.calls.new(in)
 	call.Hash, call.replyNumber, call.replyPart = proto.KeyHash(hash), number, part
@@ -507,7 +511,7 @@ func (c *Conn) encodeRequest(in *scope, args, hash []byte, req *proto.RedisReque
 	return req.AppendArgs(args)
 }
 
-// Reply takes the reply to a call.
+// Reply handles a reply frame for a call or a blocked command.
 func (c *Conn) Reply(frame []byte) {
 	var r proto.Reply
 	if n, _, err := proto.ParseReply(frame, len(frame), &r); err != nil || n != len(frame) {
@@ -524,7 +528,7 @@ func (c *Conn) Result(seq int32, result []byte) {
 func (c *Conn) handleReply(r *proto.Reply) {
 	call := c.calls.findByAttempt(r.Seq)
 	if call == nil {
-		c.blocked.handleReply(r) // or it came too late
+		c.blocked.handleReply(r) // it ignores the late reply to an ended call
 		return
 	}
 	code := r.Code()
@@ -540,7 +544,7 @@ func (c *Conn) handleReply(r *proto.Reply) {
 	c.handleResult(call, r.Body)
 }
 
-// handleResult takes the result of a call that has returned.
+// handleResult handles the result of a call whose attempt has returned.
 func (c *Conn) handleResult(call *Call, result []byte) {
 	if c.calls.mustDropResult(call, len(result)) {
 		c.calls.retryOrFail(call, route.Replied, proto.ErrCapacityExceeded)

@@ -25,15 +25,15 @@ type clientState struct {
 	address, localAddress      string
 	name, user                 string
 	libName, libVersion        string
-	lastCommandName            string // the latest one
-	openedAt, lastActiveAt     time.Duration
+	lastCommandName            string
+	openedAt, lastActiveAt     time.Duration // since processStart
 	commandCount               uint64
 	db                         int
 	queuedCommands             int // commands since MULTI; -1 outside a transaction
 	channels, patterns, shards int // subscriptions
 	v3, isBlocked, isMonitor   bool
-	trackingFlags              string // flags
-	redirectionID              int64  // see CLIENT GETREDIR
+	trackingFlags              string
+	redirectionID              int64 // the reply to CLIENT GETREDIR
 }
 
 // publishedState is the latest state of a connection.
@@ -42,13 +42,13 @@ type publishedState struct {
 	state clientState
 }
 
-// clientRegistry lists the connections of a server. It is safe for concurrent use, and the zero value is
-// ready.
+// clientRegistry lists the connections of a server. It is safe for concurrent use, and the zero
+// value is ready.
 type clientRegistry struct {
 	mu             sync.Mutex
 	open           map[*publishedState]struct{}
 	accepted       uint64
-	closedCommands uint64 // of closed connections
+	closedCommands uint64 // commands of the closed connections
 }
 
 var processStart = time.Now()
@@ -106,8 +106,8 @@ func (c *Conn) publishState() {
 
 func (s *clientState) isSubscribed() bool { return s.channels+s.patterns+s.shards > 0 }
 
-// writeListLine writes a line of CLIENT LIST, on the connection's loop. Client libraries require all
-// fields about Redis' buffers.
+// writeListLine writes a line of CLIENT LIST, on the connection's loop. Client libraries require
+// all fields about Redis' buffers.
 func (s *clientState) writeListLine(text *strings.Builder, now time.Duration) {
 	flags, version := "N", 2
 	switch {
@@ -143,8 +143,8 @@ const defaultUser = "default"
 
 func (c *Conn) userName() string { return cmp.Or(c.host.User(), defaultUser) }
 
-// inspectedConn implements inspect.Client. It runs on the loop that writes the published state, and so
-// needs no lock.
+// inspectedConn implements inspect.Client. It runs on the loop that writes the published state, and
+// so needs no lock.
 type inspectedConn struct{ conn *Conn }
 
 func (i inspectedConn) State() inspect.ClientState {

@@ -35,7 +35,8 @@ func (n Node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 // routingTimeout is how long a command waits for a newer routing table.
 const routingTimeout = time.Second
 
-// awaitMetadata retries the current command soon, unless it has already waited for patience.
+// awaitMetadata schedules another try of the current command, which the caller must postpone. It
+// returns false instead once the command has waited for limit.
 func (c *Conn) awaitMetadata(limit time.Duration) (waits bool) {
 	if c.metadataWaitStart == 0 {
 		c.metadataWaitStart = max(c.host.Now(), 1)
@@ -96,8 +97,8 @@ func nodeOf(m *sentinel.Member, bySlot bool) Node {
 	return Node{ID: sentinel.RunID(m.Node), Host: m.Host, Port: m.Port}
 }
 
-// coversPartition reports whether whole-table commands on this server cover a partition. Redis Cluster
-// clients ask each server for its share.
+// coversPartition reports whether whole-table commands on this server cover a partition. Redis
+// Cluster clients ask each server for its share.
 func (s *Server) coversPartition(t *routes.Table, m *route.Map, partition int32) bool {
 	if !m.RedisSlots || !s.reachesClusterClients(t) {
 		return true
@@ -110,9 +111,10 @@ func (s *Server) coversPartition(t *routes.Table, m *route.Map, partition int32)
 // Another table must not claim to be a cluster: its client would reconnect and write to the first.
 func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == s.Tables[0] }
 
-// announcedOwner returns the server announced for a partition of a slot-layout table. Clients refuse to
-// work while a slot has no owner, so this server stands in for a missing primary. For a primary
-// without a Redis port, all servers name the same stand-in, so that its keys are listed once.
+// announcedOwner returns the server announced for a partition of a slot-layout table. Clients
+// refuse to work while a slot has no owner, so this server stands in for a missing primary. For a
+// primary without a Redis port, all servers name the same stand-in, so that its keys are listed
+// once.
 func (s *Server) announcedOwner(directory *sentinel.Directory, m *route.Map, partition int32) *sentinel.Member {
 	primary := cmp.Or(m.Entries[partition].Primary, s.Address)
 	return cmp.Or(s.memberAt(directory, primary), directory.Live[0])

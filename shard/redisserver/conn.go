@@ -1,6 +1,6 @@
-// Package redisserver serves the connection of a Redis client. Commands arrive in order, are executed
-// by whichever server owns their keys, and are answered in the same order. It also answers the
-// commands about the connection and the server.
+// Package redisserver serves the connection of a Redis client. Commands arrive in order, are
+// executed by whichever server owns their keys, and are answered in the same order. It also answers
+// the commands about the connection and the server.
 //
 // A Conn belongs to the event loop of its connection. It sends Pegasus requests (package proto), so
 // the same permissions, limits and guarantees apply as to any client. dispatch.go is the path that
@@ -146,7 +146,8 @@ type Conn struct {
 	latestWrites latestWrites
 	currentTags  tagSet // of the current command, in the spread layout
 	writeQueue   writeQueue
-	// deletionBarrier is the number of the first reply after the writes that a deletion must follow.
+	// deletionBarrier is the number of the first reply after the writes that a deletion must
+	// follow.
 	deletionBarrier uint64
 	largeCommands   largeCommands
 
@@ -215,7 +216,7 @@ func (c *Conn) Resume() {
 	c.blocked.advance()
 }
 
-// pauseInput stops the input until a command has been answered.
+// pauseInput stops the input until resumeInput, which every flush of the replies calls.
 func (c *Conn) pauseInput() {
 	c.inputPaused = true
 	c.host.Hold()
@@ -254,7 +255,7 @@ func (c *Conn) replyEncoded(text []byte) {
 		c.addReady(append(buffer, text...), len(buffer))
 		return
 	}
-	c.fillReply(c.replies.reserve(), 0, text) // the queue turns it into a signal, or sends it without a copy
+	c.fillReply(c.replies.reserve(), 0, text) // the queue rewords a timeout, closes, or avoids a copy
 }
 
 // addReady sends or queues the reply that begins at an offset of replyQueue.buffer.
@@ -290,7 +291,7 @@ func (c *Conn) replyLater() func(text []byte) {
 	}
 }
 
-// fillReply takes the reply to a part of a command.
+// fillReply stores the reply to one part of a command, and sends the replies that are ready.
 func (c *Conn) fillReply(number uint64, part int, text []byte) {
 	if c.tracking != nil && c.tracking.delayForInvalidations(number, text) {
 		return
@@ -303,7 +304,8 @@ func (c *Conn) fillReply(number uint64, part int, text []byte) {
 	c.flushReplies()
 }
 
-// flushReplies sends the replies that are ready, and has a postponed command served again.
+// flushReplies sends the replies that are ready, and resumes the input to retry a postponed
+// command.
 func (c *Conn) flushReplies() {
 	c.replies.pipeline.redirectsBySlot = c.db.redirectsBySlot()
 	if c.timeoutReplyDeferred = c.replies.flush(); c.timeoutReplyDeferred && !c.pipelineTimerSet {

@@ -161,8 +161,8 @@ func (c *Conn) login(user, password string, welcome func() []byte) {
 	})
 }
 
-// queueSelect queues SELECT. After one of another table, the transaction accepts only commands that
-// need no table.
+// queueSelect queues SELECT. After a SELECT of another table, the transaction accepts only commands
+// that need no table.
 func queueSelect(c *Conn, cmd *command) verdict {
 	if _, table, ok := c.server.resolveDatabase(cmd.words[1]); ok {
 		c.transaction.selectsOtherTable = table != c.db.table.Name
@@ -185,8 +185,8 @@ func copyStaysInDatabase(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// maxNameBytes bounds each text that an idle connection keeps: the names of its table, its client and
-// its library, and the library's version.
+// maxNameBytes bounds each text that an idle connection keeps: the names of its table, its client
+// and its library, and the library's version.
 const maxNameBytes = 1 << 10
 
 func respondClient(c *Conn, words [][]byte, w *resp.Writer) {
@@ -224,7 +224,7 @@ func respondClient(c *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-// clientNameLabel is what the errors of Redis call the name of a connection.
+// clientNameLabel is the term for a connection's name in the errors of Redis.
 const clientNameLabel = "Client names"
 
 // checkLabel returns the error for a text that a connection must not show in CLIENT LIST, or "".
@@ -311,7 +311,7 @@ func respondTime(c *Conn, _ [][]byte, w *resp.Writer) {
 // respondConfig answers the CONFIG GET queries that tools make at startup.
 func respondConfig(c *Conn, words [][]byte, w *resp.Writer) { c.writeConfig(words, w) }
 
-// writeConfig is config with further parameters and their values.
+// writeConfig writes the reply to CONFIG GET. more adds parameters and their values.
 func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {
 	switch sub := strings.ToLower(string(words[1])); {
 	case sub != "get" && sub != "set":

@@ -34,8 +34,8 @@ func TestRefusedHelloChangesNothing(t *testing.T) {
 	})
 }
 
-// TestSetInfoAndCopyValidateTheirArguments covers the library name that a client reports, and the database
-// that it names in COPY.
+// TestSetInfoAndCopyValidateTheirArguments covers the library name that a client reports, and the
+// database that it names in COPY.
 func TestSetInfoAndCopyValidateTheirArguments(t *testing.T) {
 	h := newFakeHost(t, 1)
 	for _, step := range [][2]string{

@@ -21,8 +21,8 @@ import (
 // Each starts after the connection's earlier writes are answered; see also writequeue.go. So does a
 // command that Releases, unless those are all of its kind.
 
-// maxListedTags is the number of keys above which a request runs alone instead of being compared
-// with the others.
+// maxListedTags is the number of keys above which a request runs exclusively instead of being
+// compared with the others.
 const maxListedTags = 512
 
 // tagSet is the partition hashes of a request in the spread layout.
@@ -59,8 +59,8 @@ func (s *tagSet) addCommand(cmd *command) {
 
 func (s *tagSet) reset() { *s = tagSet{hashes: s.hashes[:0], firstHashKey: s.firstHashKey[:0]} }
 
-// crossTagUses counts, by partition hash, the reads and the writes of a connection that cross hash keys
-// or are queued.
+// crossTagUses counts, by partition hash, the reads and the writes of a connection that cross hash
+// keys or are queued.
 type crossTagUses map[uint64]struct{ reads, writes int32 }
 
 func (x *crossTagUses) count(hashes []uint64, write bool, n int32) {
@@ -88,7 +88,7 @@ type crossTagRequest struct {
 	isWrite bool
 }
 
-// markCrossTag makes a call that has yet to start one across the hash keys of a set.
+// markCrossTag records that a call, which has yet to start, uses all hash keys of a set.
 func (l *callList) markCrossTag(call *Call, tags *tagSet) {
 	call.crossTag = &crossTagRequest{isWrite: call.isWrite}
 	if tags.isIncomplete {
@@ -104,8 +104,8 @@ func (l *callList) markCrossTag(call *Call, tags *tagSet) {
 	}
 }
 
-// markRebuiltCrossTag is cross for a call that was built for another layout. Until it ends, no other call is
-// sent and no command starts; see adaptToLayout.
+// markRebuiltCrossTag is markCrossTag for a started call that adaptToLayout has rebuilt. It records
+// no hashes, because no other call is sent and no command starts until the call ends.
 func (l *callList) markRebuiltCrossTag(call *Call) {
 	*l.activeCounter(call)--
 	if call.crossTag == nil {
@@ -132,7 +132,8 @@ const (
 	startAfterReplies
 )
 
-// startConditionOf orders a request among the earlier ones. signals says that a consumer may wait for it.
+// startConditionOf orders a request among the earlier ones. signals says that a consumer may wait
+// for it.
 func (c *Conn) startConditionOf(tags *tagSet, write, consumerMayWait bool) startCondition {
 	l := &c.calls
 	switch {
@@ -162,11 +163,11 @@ func (c *Conn) startConditionOf(tags *tagSet, write, consumerMayWait bool) start
 	return startNow
 }
 
-// routeSpread is the end of Conn.route for a command that goes to its keys.
+// routeSpread is the last step of Conn.route for a command on keys in the spread layout.
 func (c *Conn) routeSpread(cmd *command) verdict {
 	tags := &c.currentTags
 	tags.reset()
-	if cmd.mayBlock { // it runs alone
+	if cmd.mayBlock { // it runs exclusively
 		if cmd.placement.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
 			return verdict("ERR " + strings.ToUpper(cmd.Name) + " that blocks on keys of several hash tags" + redis.NeedsSingle)
 		}
@@ -178,7 +179,7 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 	} else if cmd.isWrite {
 		c.advanceDeletionBarrier()
 	}
-	// Without crossings, the queue is empty too.
+	// crossTagUses also counts queued writes, so without any the write queue is empty.
 	if !cmd.placement.Spread && !consumerMayWait && (len(c.calls.crossTagUses) == 0 || plantedbug.Is(OvertakeCrossing)) {
 		if c.couldOvertake(cmd) {
 			return postpone
@@ -206,8 +207,8 @@ func (c *Conn) advanceDeletionBarrier() {
 	c.deletionBarrier = c.replies.headNumber + uint64(c.replies.size()) + 1
 }
 
-// mustWaitForCrossTag reports whether a command that does not go to its keys could overtake a queued
-// write, or a request across hash keys.
+// mustWaitForCrossTag reports whether a command that does not go to its keys could overtake a
+// queued write, or a request across hash keys.
 func (c *Conn) mustWaitForCrossTag(cmd *command) bool {
 	return !cmd.inTransaction && cmd.Route != redis.ToKeys && (len(c.writeQueue.writes) > 0 || cmd.Name == "watch")
 }

@@ -11,10 +11,10 @@ import (
 
 // scope is the state that a command takes from its connection when it is accepted. Later commands
 // change the connection's copy, so code that continues a command uses the copy in its Call,
-// queuedWrite or splitCommand, unless the command runs alone.
+// queuedWrite or splitCommand, unless the command runs exclusively.
 //
 // The user and the protocol version need no copy: the commands that change them wait until all
-// earlier ones are answered (redis.Barrier). The reply mode is kept in the command's answer.
+// earlier ones are answered (redis.Barrier). The reply mode is kept in the command's pendingReply.
 type scope struct {
 	table    *routes.Table
 	geoIndex *routes.Table // the index of table, if it is a geo table
@@ -31,7 +31,8 @@ type database struct {
 	server *Server
 	number int // 0 if the table was selected by name
 
-	// layoutView is the source of layout. stale is a view that the meta servers failed to refresh in time.
+	// layoutView is the source of layout. stale is a view that the meta servers failed to refresh
+	// in time.
 	layoutView, staleView *routes.View
 
 	// listingTicket is the listing that the command with the number ticketCommand waits for.
@@ -89,7 +90,8 @@ func (c *Conn) confirmRefusal(refusal verdict) verdict {
 	return refusal
 }
 
-// appearsAsOneServer reports whether the table's layout makes the cluster appear as one Redis server.
+// appearsAsOneServer reports whether the table's layout makes the cluster appear as one Redis
+// server.
 func (d *database) appearsAsOneServer() bool {
 	m := d.table.View().Map
 	return m != nil && (m.RedisLayout == proto.LayoutSingle || m.RedisLayout == proto.LayoutSpread)

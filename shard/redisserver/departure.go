@@ -13,8 +13,8 @@ import (
 // A client that ends its input may still read the replies, or it may have timed out and be sending
 // newer writes on another connection. The server cannot see which. So the connection goes on as
 // before while the partitions serve, and stops when it would have to wait out an outage: it then
-// sends no further request, and closes after the replies to those in flight. The home of a write
-// across hash keys waits by itself, so that request is cancelled.
+// sends no further request, and closes after the replies to those in flight. The coordinator of a
+// write across hash keys would keep waiting, so that request is cancelled.
 
 // ErrStoppedByOutage is why such a connection is closed.
 var ErrStoppedByOutage = errors.New("the client has ended its input, and a partition does not serve")
@@ -49,7 +49,8 @@ func (d *departure) forbidsWait(began, now int64) bool {
 	return d.inputEnded && (d.mayHaveTimedOut() || now-began >= int64(stuckAfter-d.abandonedWait)) && !plantedbug.Is(WaitOutFailover)
 }
 
-// countAbandonedWait counts the wait of a call that is abandoned. Several short ones would outlast a failover.
+// countAbandonedWait counts the wait of a call that is abandoned. Several short ones would outlast
+// a failover.
 func (c *Conn) countAbandonedWait(call *Call) {
 	d, now := &c.departure, c.host.Now()
 	if d.inputEnded && call.wasAttempted {
@@ -100,8 +101,9 @@ func (c *Conn) PeerEnded() {
 	c.host.Soon()
 }
 
-// cancelSlowCrossTagWrites cancels the writes across hash keys that have been unanswered for some time. Only
-// their homes know whether they wait for a lock or a failover. The others still get their replies.
+// cancelSlowCrossTagWrites cancels the writes across hash keys that have been unanswered for some
+// time. Only their coordinators know whether they wait for a lock or a failover. The others still
+// get their replies.
 func (c *Conn) cancelSlowCrossTagWrites(limit time.Duration) {
 	if c.closed || plantedbug.Is(WaitOutFailover) {
 		return
@@ -136,12 +138,12 @@ func (c *Conn) stopIfStuck() {
 	}
 }
 
-// waitTime does not count the time in which a call of a long pipeline has waited for its predecessors.
+// waitTime returns how long a call has waited, not counting the time behind its predecessors.
 func (l *callList) waitTime(call *Call, now int64) time.Duration {
 	return time.Duration(now - max(call.firstAttemptAt, l.progress.restartedAt(call.firstSeq)))
 }
 
-// InputConsumed is called when Data has had all commands.
+// InputConsumed is called when Data has consumed the last command.
 func (c *Conn) InputConsumed() {
 	switch {
 	case c.replies.pipeline.pendingWrites == 0 && c.calls.allSentBefore(c.departure.endedAt-int64(abandonedAfter)):
@@ -205,7 +207,8 @@ func (d *departure) primaryChanged(call *Call) bool {
 	return changed(call.Hash)
 }
 
-// awaitCluster is await for information that only the meta servers or the primaries have.
+// awaitCluster is awaitMetadata with the time limit of a request, for information that only the
+// meta servers or the primaries have.
 func (c *Conn) awaitCluster() (waits bool) {
 	if c.metadataWaitStart != 0 && c.departure.forbidsWait(c.metadataWaitStart, c.host.Now()) {
 		c.stopIfInputEnded()
@@ -214,8 +217,8 @@ func (c *Conn) awaitCluster() (waits bool) {
 	return c.awaitMetadata(c.server.Limits.Reply)
 }
 
-// isAbandoned reports whether a blocking command must make no further attempt, because no client may
-// be left to take the element. As in Redis, the end of the input ends a command that waits.
+// isAbandoned reports whether a blocking command must make no further attempt, because no client
+// may be left to take the element. As in Redis, the end of the input ends a command that waits.
 func (b *blockedCommand) isAbandoned(now int64) bool {
 	c, d := b.conn, &b.conn.departure
 	return d.inputEnded && (b.allKeysWereEmpty || d.isStopped || d.mayHaveTimedOut() || c.host.Departed() || b.lastAttemptFailed && d.forbidsWait(b.startedAt, now))

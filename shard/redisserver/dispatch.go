@@ -14,7 +14,8 @@ import (
 // This file is the path of every command: Data parses it, and serve looks it up, authorizes,
 // admits, routes and executes it. A command after MULTI takes the same steps, and is queued in the
 // last one. Its rules come from its entry in the table of package redis, whose scripts apply the
-// same ones. Conn.encodeRequest encodes every request to a primary, and replies leave through replyQueue.
+// same ones. Conn.encodeRequest encodes every request to a primary, and replies leave through
+// replyQueue.
 
 // command is the command that a connection is serving. It and its words are valid only until serve
 // returns.
@@ -72,7 +73,7 @@ const (
 // maxUnauthenticatedBytes limits the size of a command from a client that has yet to authenticate.
 const maxUnauthenticatedBytes = 64 << 10
 
-// Data has the contract of loop.Sink.
+// Data parses and serves the commands in the input. It has the contract of loop.Sink.
 func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	defer c.publishState()
 	defer c.releaseInput()
@@ -226,8 +227,8 @@ func (c *Conn) authorize(cmd *command) verdict {
 	return proceed
 }
 
-// admit postpones a command until its table is known and, if it must run alone, until all earlier
-// commands are answered.
+// admit postpones a command until its table is known. A command that must not overlap earlier ones
+// also waits until they are answered.
 func (c *Conn) admit(cmd *command) verdict {
 	if c.onSentinelPort { // its commands need no table, and never overlap
 		return proceed

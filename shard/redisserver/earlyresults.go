@@ -10,7 +10,8 @@ import (
 
 // A write with WriteID.InOrder may be answered although its predecessors have no replicated
 // receipts, so that their repeats would be evaluated after it. Its reply therefore counts only when
-// they have ended. Until then the call stays in flight, which holds back all retries (callList.endRetryPause).
+// they have ended. Until then the call stays in flight, which holds back all retries
+// (callList.endRetryPause).
 
 // unfinishedPredecessor returns the latest write that has to end before the reply to a call counts.
 func (l *callList) unfinishedPredecessor(call *Call) *Call {
@@ -47,8 +48,8 @@ func (l *callList) countEarlyResult(bytes int) {
 	}
 }
 
-// resolveEarlyResults accepts the kept results whose predecessors have ended, and repeats the writes whose
-// predecessors wait for a retry.
+// resolveEarlyResults accepts the kept results whose predecessors have ended, and repeats the
+// writes whose predecessors wait for a retry.
 func (l *callList) resolveEarlyResults() {
 	if l.earlyResultBytes == 0 {
 		return

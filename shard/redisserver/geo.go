@@ -13,7 +13,7 @@ import (
 
 // In a geo table (redis.geo), a member is a key whose string holds coordinates, and the key
 // argument of GEOADD and its relatives is ignored. This file has the commands that read points;
-// pointwrites.go has those that change them.
+// geowrites.go has those that change them.
 
 // geoExecutor executes the commands of a connection on a geo table, one at a time.
 type geoExecutor struct {

@@ -16,12 +16,12 @@ import (
 // geoindex.Store for its command.
 type geoTask struct {
 	conn     *Conn
-	deadline int64 // deadline for new requests; 0: none
+	deadline int64 // loop time after which no request starts; 0: none
 
 	next           func() ([]geoindex.Request, bool)
 	stop           func()
 	yield          func([]geoindex.Request) bool
-	pendingReplies int // outstanding replies
+	pendingReplies int
 }
 
 // encodedError is an encoded error reply.

@@ -15,8 +15,8 @@ func getString(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// startGet reads a string. If a write to the same hash key is in flight, the read is ordered behind it
-// as a Redis command. Only such a command can be tracked.
+// startGet reads a string. If a write to the same hash key is in flight, the read is ordered behind
+// it as a Redis command. Only such a command can be tracked.
 func (c *Conn) startGet(in *scope, number uint64, part int, hash, name []byte) {
 	h := proto.KeyHash(hash)
 	if c.calls.hasActiveWrite(h) || c.tracking.tracksReads(in) {
@@ -32,7 +32,7 @@ func (c *Conn) startGet(in *scope, number uint64, part int, hash, name []byte) {
 	c.calls.start(call)
 }
 
-// handleGetResult takes the reply to a native GET, and reports whether it has a known status.
+// handleGetResult handles the reply to a native GET, and reports whether it has a known status.
 func (c *Conn) handleGetResult(call *Call, m *proto.ReadResponse) bool {
 	switch a := c.replies.at(call.replyNumber); {
 	case m.Error == proto.StorageOK:
@@ -55,7 +55,8 @@ func (c *Conn) handleGetResult(call *Call, m *proto.ReadResponse) bool {
 	return true
 }
 
-// getAsCommand returns the Redis command that reads a string for an answer, and its Call.convertReply.
+// getAsCommand returns the Redis command that reads a string for a reply, and its
+// Call.convertReply.
 func getAsCommand(a *pendingReply, name []byte) (proto.RedisRequest, func(*Call, []byte) ([]byte, bool)) {
 	if a.split == redis.Whole {
 		return proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte("get"), name)}, nil

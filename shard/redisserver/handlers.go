@@ -17,7 +17,7 @@ type handler struct {
 	respond func(c *Conn, words [][]byte, w *resp.Writer)
 	// run takes the place of respond and forward outside a transaction, and queue inside one.
 	run, queue func(*Conn, *command) verdict
-	// geo executes a geo command on a table of points. It may keep the words.
+	// geo executes a geo command on a geo table. It may keep the words.
 	geo func(*geoExecutor, *redis.Command, [][]byte) verdict
 }
 

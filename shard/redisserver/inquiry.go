@@ -37,8 +37,8 @@ func (c *Conn) seesAllServers() bool {
 	return c.db.appearsAsOneServer() && c.server.hasVersion(clusterversion.Inquiries)
 }
 
-// inquiryMustWait reports whether a command that describes the server must be postponed, until it can
-// see the effects of earlier commands and knows which servers to ask.
+// inquiryMustWait reports whether a command that describes the server must be postponed, until it
+// can see the effects of earlier commands and knows which servers to ask.
 func (c *Conn) inquiryMustWait(cmd *command) bool {
 	return !cmd.inTransaction && (!c.replies.isEmpty() || !c.db.knowsLayout() && c.awaitMetadata(routingTimeout))
 }
@@ -56,8 +56,8 @@ func (c *Conn) newInquiry(clusterWide bool) *inquiry {
 	return &inquiry{conn: c, clusterWide: clusterWide, sendReply: c.replyLater()}
 }
 
-// inquire runs a command that is not possible without the other servers, if everywhere says that it
-// covers them.
+// inquire starts a command that needs reports from the event loops. clusterWide decides whether it
+// asks all servers, which is refused until the cluster version allows it.
 func (c *Conn) inquire(cmd *command, name string, clusterWide func(*database) bool, start func(*inquiry)) verdict {
 	if c.inquiryMustWait(cmd) {
 		return postpone
@@ -83,8 +83,8 @@ func (in *inquiry) reply(write func(*resp.Writer)) {
 	}
 }
 
-// applyChange ends the command with a query that has an effect. A transaction cannot wait for that, so
-// it replies as expected. applied, if not nil, is called with the reports.
+// applyChange ends the command with a query that has an effect. A transaction cannot wait for the
+// reports, so it replies with expected. applied, if not nil, is called with the reports.
 func (in *inquiry) applyChange(q *inspect.Query, expected []byte, applied func([]inspect.Report) (reply []byte)) {
 	c, t := in.conn, in.conn.transaction
 	if applied == nil {

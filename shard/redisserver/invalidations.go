@@ -34,17 +34,18 @@ type invalidation struct {
 	lostTarget int64
 }
 
-// invalidationQueue is the queue of a connection.
+// invalidationQueue holds the invalidations that wait for earlier replies or for the client to
+// read.
 type invalidationQueue struct {
 	conn     *Conn
 	pending  []invalidation
 	memory   membudget.Account
 	timerSet bool
-	// forward, unless nil, takes the invalidations that are due in place of the client.
+	// forward, unless nil, receives the invalidations that are due in place of the client.
 	forward func([]invalidation)
 }
 
-// add queues an invalidation. The caller calls release, or leaves that to the timer.
+// add queues an invalidation. The caller calls sendDue, or leaves that to the timer.
 func (q *invalidationQueue) add(v invalidation) {
 	c := q.conn
 	if c.closed {

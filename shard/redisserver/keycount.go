@@ -62,8 +62,8 @@ func cutCount(text []byte) (next []byte, keys int, ok bool) {
 }
 
 // Clients send INFO whenever they connect, so it takes the estimates that the primaries cache, of
-// some partitions of each database in turn. Before clusterversion.KeyCounts it advances a scan by a
-// bounded amount instead. The requests run with the caller's permissions.
+// some partitions of each database in rotation. Before clusterversion.KeyCounts it advances a scan
+// by a bounded amount instead. The requests run with the caller's permissions.
 
 const (
 	// maxCountedKeys and maxCountRequests bound the work of one INFO per table.
@@ -84,8 +84,8 @@ type keyCount struct {
 	counts     []int // by partition: the latest complete count, or the current one if that is higher
 	partition  int32 // the partition being scanned
 	position   []byte
-	partial    int   // keys of part before from
-	pauseUntil int64 // see countPause
+	partial    int   // keys of partition before position
+	pauseUntil int64 // end of the countPause, in nanoseconds since processStart
 }
 
 const notCounted = -1
@@ -195,7 +195,7 @@ func countTable(c *Conn, table *routes.Table, done func(keys int)) {
 	r.sendRequest()
 }
 
-// countRun is the share of one INFO in counting a table.
+// countRun is the work that one INFO contributes to counting the keys of a table.
 type countRun struct {
 	keyCount
 	conn     *Conn
@@ -207,8 +207,8 @@ type countRun struct {
 	usesEstimates, isSingleLayout bool
 	keyBudget, countedKeys        int // scanned keys
 	partitionsLeft, requests      int
-	answeredPartitions            []int32 // partitions
-	isReadable                    bool    // a request has succeeded, so the caller may see the count
+	answeredPartitions            []int32
+	isReadable                    bool // a request has succeeded, so the caller may see the count
 }
 
 func (r *countRun) sendRequest() {
@@ -331,7 +331,7 @@ func (r *countRun) end() {
 	done(total)
 }
 
-// mean stands in for the partitions that have not been asked yet.
+// mean returns the mean count, which is the estimate for the partitions that have none yet.
 func (k *keyCount) mean() int {
 	sum, counted := 0, 0
 	for _, n := range k.counts {

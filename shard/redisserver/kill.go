@@ -19,8 +19,8 @@ type killRequest struct {
 	filter    inspect.ClientFilter
 	user      string // as CLIENT LIST shows it
 	skipMe    bool
-	isOldForm bool   // only an address, with OK or an error as the reply
-	auditText string // for the audit log
+	isOldForm bool // only an address, with OK or an error as the reply
+	auditText string
 }
 
 func parseKill(args [][]byte) (k killRequest, problem verdict) {

@@ -78,8 +78,8 @@ func (l *largeCommands) reserve(bytes int) bool {
 	return l.memory.Resize(bytes)
 }
 
-// isWaiting reports whether the next command waits for memory or for its copy. It is not parsed again
-// meanwhile.
+// isWaiting reports whether the next command waits for memory or for its copy. It is not parsed
+// again meanwhile.
 func (l *largeCommands) isWaiting() bool { return l.wantedBytes > 0 || l.staging.isCopying() }
 
 // retry asks again for the memory of the waiting command.

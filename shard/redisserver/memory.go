@@ -17,7 +17,7 @@ type ReplyMemory interface {
 	// Crowded reports whether a further request has to wait for replies, or for the client to read
 	// them. Unlike Full, it does not pause the input.
 	Crowded() bool
-	// Queued counts more or fewer bytes of replies that wait for their turn.
+	// Queued counts more or fewer bytes of replies that wait for earlier ones.
 	Queued(bytes int)
 	// MayKeep reports whether there is memory for more bytes of replies. next says that they wait
 	// for no earlier reply.
@@ -36,7 +36,7 @@ const (
 )
 
 // replyRoom is the memory of the reply that the port is building for a connection. There is one at
-// a time, because a command that builds its reply later runs alone.
+// a time, because a command that builds its reply later runs exclusively.
 type replyRoom struct {
 	membudget.Reservation
 	execBytes int    // bytes of the elements of an EXEC that the port has built so far
@@ -61,7 +61,7 @@ func (c *Conn) newReply(buffer []byte) resp.Writer {
 	return w
 }
 
-// endReply returns the bytes of w, with an error in place of a reply that has got no memory.
+// endReply returns the bytes of w, with an error in place of a reply that was refused memory.
 func (c *Conn) endReply(w *resp.Writer) []byte {
 	if w.Refused() {
 		w.Replace(c.room.refusal)
@@ -69,7 +69,8 @@ func (c *Conn) endReply(w *resp.Writer) []byte {
 	return w.B
 }
 
-// releaseReplyRoom ends the reservation of a reply that is complete, and counted as output or as queued.
+// releaseReplyRoom ends the reservation of a reply that is complete, and counted as output or as
+// queued.
 func (c *Conn) releaseReplyRoom() {
 	if c.room.Held() > 0 && c.exclusiveCommands == 0 {
 		c.host.CountOutput()
@@ -77,7 +78,7 @@ func (c *Conn) releaseReplyRoom() {
 	}
 }
 
-// updateMemoryOwner gives the connection's memory to its user within its selected table.
+// updateMemoryOwner charges the connection's memory to its current user and selected table.
 func (c *Conn) updateMemoryOwner() {
 	name := fairshare.Name{User: c.host.User(), Selected: c.db.table.Name}
 	if c.owner.Name() != name {
@@ -129,8 +130,8 @@ func (l *callList) expectsRoom(call *Call) bool {
 	return now < l.drains.drainingUntil && now-call.firstAttemptAt < int64(maxRoomWait)
 }
 
-// mustDropResult reports whether the reply to a read has no room, so that the read has to be repeated.
-// That happens if replies are much larger than expected.
+// mustDropResult reports whether the reply to a read has no room, so that the read has to be
+// repeated. That happens if replies are much larger than expected.
 func (l *callList) mustDropResult(call *Call, bytes int) bool {
 	return bytes > membudget.Tiny && !call.isWrite && !l.conn.host.MayKeep(bytes, l.active[l.head] == call)
 }

@@ -21,7 +21,8 @@ func init() { registerHandlers(map[string]handler{"monitor": {run: startMonitor}
 const (
 	// maxMonitors limits the monitors of a user on a server, because each polls all loops.
 	maxMonitors = 16
-	// A monitor polls after idlePollInterval, or after busyPollInterval if the previous poll has found commands.
+	// A monitor polls after idlePollInterval, or after busyPollInterval if the previous poll has
+	// found commands.
 	idlePollInterval = 50 * time.Millisecond
 	busyPollInterval = 5 * time.Millisecond
 	// rightsInterval is how often the permissions of a monitor are checked again.
@@ -44,7 +45,7 @@ type monitor struct {
 	// readable is nil if the user may read everything. Otherwise it has the tables that are not
 	// known to be forbidden, with true for those that are known to be readable.
 	readable     map[string]bool
-	received     map[int64]int64 // see inspect.Watch; never modified
+	received     map[int64]int64 // the acknowledged position in each feed; never modified
 	lastReportAt map[int64]int64 // the loop time of each feed's latest report
 }
 
@@ -191,7 +192,8 @@ func (m *monitor) sendLines(reports []inspect.Report) (pause time.Duration) {
 	return idlePollInterval
 }
 
-// acknowledgeFeeds records that the feeds of some reports were received, and returns their contents.
+// acknowledgeFeeds records that the feeds of some reports were received, and returns their
+// contents.
 func (m *monitor) acknowledgeFeeds(reports []inspect.Report) (lines []inspect.Line, more, overrun bool) {
 	now, received := m.conn.host.Now(), map[int64]int64{}
 	for id, at := range m.lastReportAt {

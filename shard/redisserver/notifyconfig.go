@@ -99,7 +99,7 @@ func setNotifications(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// awaitPartitions replies when the partitions from part on have the value.
+// awaitPartitions replies when a partition and all later ones have the value.
 func (s *settingChange) awaitPartitions(partition int32) {
 	c := s.conn
 	if m := c.db.table.View().Map; m != nil && int(partition) >= len(m.Entries) {
@@ -118,8 +118,8 @@ func (s *settingChange) awaitPartitions(partition int32) {
 	})
 }
 
-// queryPartition finds out whether a partition has the value, or replies with an error. done may send further
-// requests.
+// queryPartition finds out whether a partition has the value, or replies with an error. done may
+// send further requests.
 func (s *settingChange) queryPartition(partition int32, done func(has bool)) {
 	c := s.conn
 	if c.closed {

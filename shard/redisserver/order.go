@@ -32,8 +32,8 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 // redis.Announces) waits for the connection's earlier writes under other hash keys, unless those
 // are pushes too.
 
-// latestWrites holds a connection's latest write that is not a push, and the latest one with another
-// hash. In the spread layout pushes count too.
+// latestWrites holds a connection's latest write that is not a push, and the latest one with
+// another hash. In the spread layout pushes count too.
 type latestWrites [2]struct {
 	hash     uint64
 	replyEnd uint64 // the number of its reply, plus 1
@@ -61,7 +61,8 @@ func (s *latestWrites) hasUnanswered(replies *replyQueue) bool {
 	return s[0].replyEnd > replies.headNumber
 }
 
-// hasUnansweredElsewhere reports whether a write with a hash other than the given one is unanswered.
+// hasUnansweredElsewhere reports whether a write with a hash other than the given one is
+// unanswered.
 func (s *latestWrites) hasUnansweredElsewhere(hash uint64, replies *replyQueue) bool {
 	latest := &s[0]
 	if latest.hash == hash {

@@ -118,7 +118,8 @@ type event struct {
 
 const fakeParts = 4
 
-// newFakeHost serves the table "t" and the tables in more. "single" and "spread" have those layouts.
+// newFakeHost serves the table "t" and the tables in more. "single" and "spread" have those
+// layouts.
 func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 	tables := append([]string{"t"}, more...)
 	h := &fakeHost{t: t, r: rand.New(rand.NewPCG(seed, 2)), queues: make([][]*event, fakeParts*len(tables))}
@@ -314,7 +315,8 @@ func (h *fakeHost) run(input []byte) {
 	}
 }
 
-// TestPipelinedRepliesMatchSequentialExecution compares the replies to pipelined commands with those of sequential execution.
+// TestPipelinedRepliesMatchSequentialExecution compares the replies to pipelined commands with
+// those of sequential execution.
 func TestPipelinedRepliesMatchSequentialExecution(t *testing.T) {
 	for seed := range uint64(60) {
 		h := newFakeHost(t, seed)

@@ -31,7 +31,8 @@ type partitionFailure struct {
 	at      int64
 }
 
-// maxOverduePeriod bounds the time for which input is overdue, since a stream of commands never ends.
+// maxOverduePeriod bounds the time for which input is overdue, since a stream of commands never
+// ends.
 const maxOverduePeriod = time.Second
 
 // markInputOverdue makes the waiting input overdue.
@@ -51,8 +52,8 @@ func (o *outage) nextStartNumber(now int64) uint64 {
 	return o.startedCalls
 }
 
-// isOverdue reports whether a call gets a single attempt. A write in doubt keeps the time limit that
-// was running at the latest failure.
+// isOverdue reports whether a call gets a single attempt. A write in doubt keeps the time limit
+// that was running at the latest failure.
 func (o *outage) isOverdue(call *Call) bool {
 	return call.startNumber <= o.lastOverdue && !call.isFollowUp && (!call.retry.InDoubt() || call.firstAttemptAt >= o.lastFailureAt)
 }
@@ -65,8 +66,8 @@ func (o *outage) recordFailure(p tablePartition, refusal proto.ErrCode, now int6
 	o.failures[p], o.lastOverdue, o.lastFailureAt = partitionFailure{refusal, now}, o.startedCalls, now
 }
 
-// recentFailure reports whether a partition has just failed, and with which refusal. A failure outlasts
-// the next timeout, so that two silent partitions do not take turns in delaying a pipeline.
+// recentFailure reports whether a partition has just failed, and with which refusal. A failure
+// outlasts the next timeout, so that two silent partitions do not alternate in delaying a pipeline.
 func (o *outage) recentFailure(p tablePartition, now int64, timeout time.Duration) (refusal proto.ErrCode, failed bool) {
 	f, ok := o.failures[p]
 	return f.refusal, ok && now-f.at < int64(timeout+maxOverduePeriod)

@@ -6,22 +6,23 @@ import (
 )
 
 // This file decides how a client learns of an outage. Client libraries and job frameworks take a
-// reply that begins with ERR for a permanent error, and Celery's workers exit on it. The signals
-// below are those that they know as temporary.
+// reply that begins with ERR for a permanent error, and Celery's workers exit on it. The replies
+// below are those that they treat as temporary.
 
 const (
-	// timedOutReply is errorText(proto.ErrTimeout): the last request of a command has had no effect.
+	// timedOutReply is errorText(proto.ErrTimeout): the last request of a command has had no
+	// effect.
 	timedOutReply = "-ERR ERR_TIMEOUT\r\n"
 
-	// unavailableReply replaces timedOut. LOADING is the only code that redis-py takes for a connection
-	// error and that says nothing about passwords; go-redis repeats the command too. Both replies
-	// contain timedOut's text for the programs that look for it.
+	// unavailableReply replaces timedOutReply. LOADING is the only code that redis-py takes for a
+	// connection error and that says nothing about passwords; go-redis repeats the command too.
+	// Both replies contain the text of timedOutReply for the programs that look for it.
 	unavailableReply = "-LOADING" + notExecutedSuffix
-	// clusterDownReply is unavailable for cluster clients, of which ioredis knows only this code.
+	// clusterDownReply replaces it for cluster clients, because ioredis knows only this code.
 	clusterDownReply  = "-CLUSTERDOWN" + notExecutedSuffix
 	notExecutedSuffix = " ERR ERR_TIMEOUT the server of the key is unavailable: the command was not executed\r\n"
 
-	// maxPipelineWait is how long timedOut waits for the rest of its pipeline, whose commands
+	// maxPipelineWait is how long timedOutReply waits for the rest of its pipeline, whose commands
 	// time out at nearly the same moment.
 	maxPipelineWait = 500 * time.Millisecond
 )
@@ -35,19 +36,21 @@ type effect uint8
 
 const (
 	noEffect effect = iota
-	// atomicEffect is that of one write request, or one for each key; see mergeErrors.
+	// atomicEffect describes one write request, or one for each key.
 	atomicEffect
-	// stepwiseEffect is that of a sequence of requests, which a timeout may interrupt.
+	// stepwiseEffect describes a sequence of requests, which a timeout may interrupt.
 	stepwiseEffect
 )
 
-// hasUnknownOutcome reports whether the reply to a command, or to a part of it, leaves its outcome unknown.
+// hasUnknownOutcome reports whether the reply to a command, or to a part of it, leaves its outcome
+// unknown.
 func hasUnknownOutcome(reply []byte, stepwise bool) bool {
 	return string(reply) == unknownOutcomeReply || stepwise && string(reply) == timedOutReply
 }
 
 // pipeline describes the commands since a connection last had neither input nor pending replies.
-// redis-py and go-redis send all of them again after unavailable, including the executed writes.
+// redis-py and go-redis send all of them again after unavailableReply, including the executed
+// writes.
 type pipeline struct {
 	pendingWrites    int  // unanswered ones
 	hasExecutedWrite bool // a write has been executed, or may have been
@@ -59,7 +62,7 @@ type pipeline struct {
 	nextBurstDeadline int64 // input before this time may be the next piece
 }
 
-// redis-py sends a pipeline in pieces of about 6 kB that end with a command. A piece may be
+// redis-py sends a pipeline in bursts of about 6 kB that end with a command. A burst may be
 // answered before the next one arrives.
 const (
 	minBurstBytes = 4 << 10
@@ -81,7 +84,7 @@ func (p *pipeline) restart(now int64) {
 	*p = pipeline{hasExecutedWrite: p.hasExecutedWrite && now < p.nextBurstDeadline, nextBurstDeadline: p.nextBurstDeadline}
 }
 
-// recordWriteReply takes the reply to a write.
+// recordWriteReply records whether an answered write may have been executed.
 func (p *pipeline) recordWriteReply(reply []byte) {
 	p.pendingWrites--
 	if string(reply) != timedOutReply && string(reply) != overloadedReply && string(reply) != tryAgainReply {
@@ -89,8 +92,8 @@ func (p *pipeline) recordWriteReply(reply []byte) {
 	}
 }
 
-// replyForTimeout returns the reply that the client gets for timedOut, or "" if that depends on
-// commands that have yet to end. It invites the client to resend only if that repeats no write.
+// replyForTimeout returns the reply that the client gets for timedOutReply, or "" if that depends
+// on commands that have yet to end. It invites the client to resend only if that repeats no write.
 func (p pipeline) replyForTimeout() string {
 	switch open := p.pendingWrites > 0 || p.hasMoreInput; {
 	case p.hasExecutedWrite, open && p.waitExpired:

@@ -14,7 +14,8 @@ import (
 // hangUp stands for a connection that is closed in place of a reply.
 const hangUp = "hang-up"
 
-// repliesAndHangUp returns the replies of a connection, followed by hangUp after an unknown outcome.
+// repliesAndHangUp returns the replies of a connection, followed by hangUp after an unknown
+// outcome.
 func (h *fakeHost) repliesAndHangUp() []string {
 	if errors.Is(h.closed, ErrUnknownOutcome) {
 		return append(h.replies(), hangUp)

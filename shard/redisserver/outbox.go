@@ -55,7 +55,7 @@ func (s *subscriber) unreadBytes() int {
 	return bytes
 }
 
-// reserve adjusts the reservation to so many unread bytes, and reports whether it could.
+// reserve adjusts the reservation to a number of unread bytes, and reports whether it could.
 func (s *subscriber) reserve(bytes int) bool {
 	before := s.memory.Held()
 	if bytes -= bytes % outboxStep; bytes == before {
@@ -99,15 +99,15 @@ func (s *subscriber) Ready(size int) bool {
 	if !s.isLagging && unread >= lagBytes {
 		s.isLagging, s.lagStart = true, now
 	}
-	// Held messages may follow the reply to the client's own PUBLISH, which waits for this one.
+	// Queued messages may follow the reply to the client's own PUBLISH, which waits for this one.
 	if s.isLagging {
 		return now-s.lagStart >= int64(pubsub.MaxLag) || s.queuedBytes > 0
 	}
 	return s.reserve(unread + size)
 }
 
-// admitMessage reports whether a message may be added to the output. A subscriber that is too slow for it
-// is disconnected.
+// admitMessage reports whether a message may be added to the output. A subscriber that is too slow
+// for it is disconnected.
 func (s *subscriber) admitMessage(size int) bool {
 	switch unread := s.unreadBytes(); {
 	case s.conn.closeReason != nil:

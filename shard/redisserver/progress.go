@@ -49,6 +49,6 @@ func (p *progress) restartedAt(seq int32) int64 {
 	return p.slowReaderAt
 }
 
-// ReplyProgress restarts the time limits of the calls in flight, since any of them may be behind the
-// large reply that is arriving. A refused call keeps its limit.
+// ReplyProgress restarts the time limits of the calls in flight, since any of them may be behind
+// the large reply that is arriving. A refused call keeps its limit.
 func (c *Conn) ReplyProgress() { c.calls.progress.replyProgressAt = c.host.Now() }

@@ -49,6 +49,7 @@ type subscriber struct {
 	outbox
 }
 
+// ensureSubscriber returns the connection's subscriber, which it creates on first use.
 func (c *Conn) ensureSubscriber() *subscriber {
 	if c.subscriber == nil {
 		s := &subscriber{conn: c, pubSubHost: c.host.(pubSubHost)}
@@ -84,8 +85,8 @@ func (s *subscriber) clear() {
 	}
 }
 
-// restrictsCommands reports whether the connection is limited to the commands about subscriptions. s may be
-// nil.
+// restrictsCommands reports whether the connection is limited to the commands about subscriptions.
+// s may be nil.
 func (s *subscriber) restrictsCommands() bool {
 	channels, patterns, shards := s.counts()
 	return channels+patterns+shards > 0 && !s.conn.v3
@@ -161,7 +162,8 @@ func toStrings(words [][]byte) []string {
 	return out
 }
 
-// writeConfirmation writes the confirmation of a change of subscriptions. name is nil if there was none.
+// writeConfirmation writes the confirmation of a change of subscriptions. name is nil if there was
+// none.
 func (s *subscriber) writeConfirmation(w *resp.Writer, kind pubsub.Kind, command string, name *string) {
 	beginPush(w, 3)
 	w.Text(command)

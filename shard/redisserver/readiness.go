@@ -14,9 +14,10 @@ func (s *Server) readinessState() readiness.State {
 	return s.Readiness()
 }
 
-// notReadyError returns the error with which PING reports that the server is not ready, or "". Health
-// checks expect MASTERDOWN. Applications get LOADING, because Celery's workers send PING when they
-// reconnect and exit on MASTERDOWN. redis-py ignores the error of a PING before CLIENT SETINFO.
+// notReadyError returns the error with which PING reports that the server is not ready, or "".
+// Health checks expect MASTERDOWN. Applications get LOADING, because Celery's workers send PING
+// when they reconnect and exit on MASTERDOWN. redis-py ignores the error of a PING before CLIENT
+// SETINFO.
 func (c *Conn) notReadyError() string {
 	switch state := c.server.readinessState(); {
 	case state == readiness.Ready:
@@ -30,8 +31,8 @@ func (c *Conn) notReadyError() string {
 	}
 }
 
-// loadingFlag returns the field of INFO that is 1 while the server starts. ioredis holds its commands
-// back until it is 0, whereas it would pass a LOADING reply on to the application.
+// loadingFlag returns the field of INFO that is 1 while the server starts. ioredis holds its
+// commands back until it is 0, whereas it would pass a LOADING reply on to the application.
 func (s *Server) loadingFlag() int {
 	if s.readinessState() == readiness.Joining {
 		return 1

@@ -11,9 +11,9 @@ type auditingHost interface {
 	Audit(command, table, outcome string)
 }
 
-// refusalReply returns the reply for a verdict, and audits it if it denies a permission. Every refusal
-// that the port decides passes here, so a new one needs only the right error code. Primaries and
-// logins audit theirs.
+// refusalReply returns the reply for a verdict, and audits it if it denies a permission. Every
+// refusal that the port decides passes here, so a new one needs only the right error code.
+// Primaries and logins audit theirs.
 func (c *Conn) refusalReply(cmd *command, v verdict) []byte {
 	a, audits := c.host.(auditingHost)
 	if audits && v.isPermissionDenial() {

@@ -40,8 +40,8 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 	return all, last
 }
 
-// adaptToLayout adapts a call to the layout of its table. It returns false if the call has ended
-// instead.
+// adaptToLayout adapts a call to the layout of its table. It returns false if the call has ended or
+// must wait instead.
 func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	c := l.conn
 	if call.layout == layout || call.geoIndex != nil { // geo tables have no layout

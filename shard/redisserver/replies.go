@@ -84,7 +84,7 @@ func (q *replyQueue) add(a pendingReply) uint64 {
 	return q.headNumber + uint64(q.size()) - 1
 }
 
-// reserve is add for a reply that fill completes with one call.
+// reserve adds an entry with one part, which fill completes, and returns its number.
 func (q *replyQueue) reserve() uint64 { return q.add(pendingReply{missingParts: 1}) }
 
 // buffer returns the buffer to which a reply is appended for addReady.
@@ -104,7 +104,7 @@ func (q *replyQueue) addReady(buffer []byte) {
 	}
 }
 
-// fill takes the reply to a part of a command.
+// fill stores the reply to a part of a command.
 func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 	if q.willDrop(number) {
 		return
@@ -140,8 +140,8 @@ func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 	q.countBytes(a, len(text))
 }
 
-// A list of parts is sent as the parts arrive, once it holds streamingThreshold or lacks memory. It can
-// then no longer fail as a whole, so errors become its elements.
+// A list of parts is sent as the parts arrive, once it holds streamingThreshold or lacks memory. It
+// can then no longer fail as a whole, so errors become its elements.
 const streamingThreshold = 1 << 20
 
 func (q *replyQueue) fillPart(a *pendingReply, part int, text []byte, v3 bool) {
@@ -178,7 +178,7 @@ func (q *replyQueue) fillPart(a *pendingReply, part int, text []byte, v3 bool) {
 	}
 }
 
-// countBytes records that an answer holds more or fewer bytes.
+// countBytes records that an entry holds more or fewer bytes.
 func (q *replyQueue) countBytes(a *pendingReply, bytes int) {
 	if bytes != 0 {
 		a.bytes += bytes
@@ -186,8 +186,8 @@ func (q *replyQueue) countBytes(a *pendingReply, bytes int) {
 	}
 }
 
-// outputWithRoom returns the output buffer for some more bytes. Large output doubles, since append would copy
-// it many times.
+// outputWithRoom returns the output buffer for some more bytes. Large output doubles, since append
+// would copy it many times.
 func (q *replyQueue) outputWithRoom(bytes int) []byte {
 	out := q.host.Out()
 	if len(out) > streamingThreshold && cap(out)-len(out) < bytes {
@@ -223,11 +223,11 @@ func (q *replyQueue) sendPart(a *pendingReply, part int, text []byte) {
 	}
 }
 
-// bulkFraming is more than the bytes around the value of a string.
+// bulkFraming is an upper bound on the RESP framing of a string, in bytes.
 const bulkFraming = 32
 
-// encodeString returns the text with which fill gets a string. It is empty if the reply is next,
-// because the string is then written straight to the client. Of a large string it is the header.
+// encodeString encodes a string value for fill. If the reply is next, it writes the string straight
+// to the output and returns nil. For a large string it returns only the header.
 func (q *replyQueue) encodeString(number uint64, part int, value []byte) []byte {
 	switch a := q.at(number); {
 	case largebuf.Is(value):
@@ -294,7 +294,7 @@ func (q *replyQueue) flush() (deferred bool) {
 // maxIdleQueueCapacity is the longest queue whose buffer an idle connection keeps.
 const maxIdleQueueCapacity = 4096
 
-// textBufferBytes is the size of the buffer for replies that arrive before their turn.
+// textBufferBytes is the size of the buffer for replies that arrive before earlier ones.
 const textBufferBytes = 4 << 10
 
 // copyText returns a copy of a reply that is valid while any reply is pending.
@@ -340,7 +340,8 @@ func mergeParts(a *pendingReply, v3 bool) []byte {
 // tryAgainReply promises that a command has had no effect, and clients repeat it.
 const tryAgainReply = "-TRYAGAIN the server of the key has changed meanwhile\r\n"
 
-// unknownOutcomeReply ends a write that was sent and may have been executed; see closes.
+// unknownOutcomeReply ends a write that was sent and may have been executed. The client never sees
+// it, because the connection closes in its place.
 const unknownOutcomeReply = "-ERR ERR_TIMEOUT the outcome is unknown: the write may or may not have been executed\r\n"
 
 // mergeErrors picks the error of a command of which some part has failed. It must not hide that

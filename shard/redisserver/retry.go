@@ -10,16 +10,16 @@ import (
 
 // This file handles the calls that wait: for room in the window, for a retry, or for their reply.
 
-// overloadedReply is the reply to a command that was refused as busy until its time limit. It is an ERR,
-// because clients take BUSY for a running script, and repeat a command at once after TRYAGAIN.
+// overloadedReply is the reply to a command that was refused as busy until its time limit. It is an
+// ERR, because clients take BUSY for a running script, and repeat a command at once after TRYAGAIN.
 const overloadedReply = "-ERR ERR_BUSY the server is overloaded or the table is throttled: the command was not executed\r\n"
 
 const (
 	// maxReroutePause bounds the pause of a request that waits for a new route, because a refresh
 	// of the routes does not wake it.
 	maxReroutePause = 100 * time.Millisecond
-	// minBusyRetryTime is the time that a retry at a busy server must have. With less, a write could
-	// end with an unknown outcome.
+	// minBusyRetryTime is the time that a retry at a busy server must have. With less, a write
+	// could end with an unknown outcome.
 	minBusyRetryTime = time.Second
 	// recheckInterval is how often waiting calls check whether the others have returned.
 	recheckInterval = 4 * time.Millisecond
@@ -51,7 +51,7 @@ func (l *callList) maxTimeLimit() time.Duration {
 }
 
 // noteRefusal records why a call is not executed yet. Any reason but overload may be a fail-over,
-// and a home reports that of a participant as overload.
+// and a coordinator reports that of a participant as overload.
 func (l *callList) noteRefusal(call *Call, code proto.ErrCode) {
 	call.lastRefusal = code
 	call.wasRerouted = call.wasRerouted || code == proto.ErrBusy && call.crossTag != nil
@@ -61,8 +61,8 @@ func (l *callList) noteRefusal(call *Call, code proto.ErrCode) {
 	l.extendForSlowReaders(call)
 }
 
-// extendForSlowReaders stops the clock while clients have yet to read replies whose memory the waiting calls
-// may need.
+// extendForSlowReaders stops the clock while clients have yet to read replies whose memory the
+// waiting calls may need.
 func (l *callList) extendForSlowReaders(call *Call) {
 	if call.lastRefusal == proto.ErrCapacityExceeded && l.expectsRoom(call) {
 		l.progress.slowReaderAt = l.conn.host.Now()
@@ -105,7 +105,7 @@ func (l *callList) retryOrFail(call *Call, outcome route.Outcome, code proto.Err
 }
 
 // retryBehindPredecessor retries a write that was refused because the one before it is not
-// executed, and lets it share that write's fate. It returns false if there is none any more.
+// executed, and gives it that write's refusal. It returns false if no predecessor is left.
 func (l *callList) retryBehindPredecessor(call *Call) bool {
 	before := l.predecessor(call, call.partition().index)
 	if before == nil {
@@ -141,8 +141,8 @@ func (l *callList) finishWithUnknownOutcome(call *Call) {
 	l.finish(call, []byte(unknownOutcomeReply))
 }
 
-// scheduleRetry schedules a retry. No further commands are accepted until then, and all later calls must
-// have returned first, so that calls are sent in command order again.
+// scheduleRetry schedules a retry. No further commands are accepted until then, and all later calls
+// must have returned first, so that calls are sent in command order again.
 func (l *callList) scheduleRetry(call *Call, pause time.Duration) {
 	l.addWaiting(call)
 	if !l.retryPaused {

@@ -9,18 +9,19 @@ import (
 )
 
 // A primary that is paused or cut off neither answers nor refuses. So the routes of unanswered
-// writes are watched, and a write with an ID is repeated as soon as they show another primary.
+// writes are checked, and a write with an ID is repeated as soon as they show another primary.
 
-// routeCheckInterval is the time between two looks at the routes.
+// routeCheckInterval is the time between two checks of the routes.
 const routeCheckInterval = 100 * time.Millisecond
 
-// routeChecker lists the connections of a loop that have sent writes with an ID. They share a timer.
+// routeChecker lists the connections of a loop that have sent writes with an ID. They share a
+// timer.
 type routeChecker struct {
 	conns    []*Conn
 	timerSet bool
 }
 
-// add watches a connection until it has no such write in flight.
+// add lists a connection until it has neither an active call nor a blocked attempt with an ID.
 func (w *routeChecker) add(c *Conn) {
 	c.calls.inRouteChecker = true
 	w.conns = append(w.conns, c)
@@ -43,7 +44,7 @@ func (w *routeChecker) checkAll() {
 	w.schedule()
 }
 
-// enableRouteChecks is called for an attempt with an ID.
+// enableRouteChecks adds the connection to its loop's routeChecker, for an attempt with an ID.
 func (l *callList) enableRouteChecks() {
 	if l.inRouteChecker {
 		return
@@ -53,8 +54,8 @@ func (l *callList) enableRouteChecks() {
 	}
 }
 
-// primaryWasReplaced reports whether a partition has another primary than in the map by which a request was
-// sent. It has the route refreshed if the request is unanswered for long.
+// primaryWasReplaced reports whether a partition has another primary than in the map by which a
+// request was sent. It triggers a refresh of the route if the request has long been unanswered.
 func (p tablePartition) primaryWasReplaced(seen *route.Map, age time.Duration) bool {
 	if age < routeCheckInterval {
 		return false

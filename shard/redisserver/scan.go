@@ -113,7 +113,8 @@ func (s *Server) cursorMask(m *route.Map) uint64 {
 	if !s.hasVersion(clusterversion.ResumedScans) || plantedbug.Is(KeepCursor) {
 		return 0
 	}
-	// A CRC, like the ID, is linear: the masks of two counts would turn a position into its neighbour.
+	// A CRC, like the ID, is linear: the masks of two counts would turn a position into its
+	// neighbour.
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(m.App)<<32|uint64(len(m.Entries))))
 	return binary.BigEndian.Uint64(sum[:]) >> (64 - keystore.CursorBits)
 }
@@ -147,11 +148,12 @@ func (s *scanStep) beforeAttempt(m *route.Map) (reply []byte) {
 	return nil
 }
 
-// isUnfinishedChild reports whether the partition is the child of a split that its parent still serves.
-// The request then only confirms that, so that the scan of the parent has covered the child.
+// isUnfinishedChild reports whether the partition is the child of a split that its parent still
+// serves. The request then only confirms that, so that the scan of the parent has covered the
+// child.
 func (s *scanStep) isUnfinishedChild() bool { return s.routeMap.Entries[s.partition].Ballot < 0 }
 
-// nextCoveredPartition returns the first partition from an index on whose keys this server lists.
+// nextCoveredPartition returns the first partition at or after from whose keys this server lists.
 func (s *scanStep) nextCoveredPartition(from int32) (partition int32, none bool) {
 	for m := s.routeMap; int(from) < len(m.Entries); from++ {
 		if s.conn.server.coversPartition(s.call.table, m, m.Partition(uint64(from))) {

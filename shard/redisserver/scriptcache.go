@@ -25,10 +25,10 @@ type scriptID struct {
 
 type cachedScript struct {
 	source   []byte
-	leaseEnd int64 // end of the lease, see scriptCache.now
+	leaseEnd int64 // on the clock of scriptCache.now
 	// isLocalOnly marks a script that could not be stored, usually because its user may only read.
 	isLocalOnly bool
-	mayAsk      bool   // see questionPattern
+	mayAsk      bool   // the source matches questionPattern
 	sha         string // of the source, if it is a library
 }
 
@@ -41,7 +41,8 @@ func (e cachedScript) result() scriptResult { return scriptResult{text: e.source
 const (
 	shaLength = 40
 	// scriptLease is also the time that SCRIPT FLUSH takes, so that servers stop running a flushed
-	// script. The exception is a server that cannot reach the script's partition, and renews the lease.
+	// script. The exception is a server that cannot reach the script's partition, and renews the
+	// lease.
 	scriptLease = 500 * time.Millisecond
 
 	maxCachedScriptBytes = 32 << 20
@@ -63,7 +64,8 @@ func (s *scriptCache) get(id scriptID) (entry cachedScript, ok bool) {
 	return entry, ok
 }
 
-// setBudget gives the cache its share of a budget, which may be nil. Only the first call has an effect.
+// setBudget gives the cache its share of a budget, which may be nil. Only the first call has an
+// effect.
 func (s *scriptCache) setBudget(b *membudget.Budget) {
 	s.once.Do(func() {
 		s.memory, s.limit = b.Account(membudget.Scripts, nil), maxCachedScriptBytes
@@ -117,5 +119,5 @@ func (s *scriptCache) flush(table string) {
 // scriptResult is the source of a script or the reply to SCRIPT, or else an error reply.
 type scriptResult struct {
 	text, failure []byte
-	mayAsk        bool // see questionPattern
+	mayAsk        bool // the source matches questionPattern
 }

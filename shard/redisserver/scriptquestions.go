@@ -32,7 +32,7 @@ const (
 	questionTooLateReply  = "-TRYAGAIN the script needs a reply from this server, but later commands have begun; it had no effect\r\n"
 )
 
-// start starts the call of a command or transaction. With alone, later commands wait for it.
+// start starts the call of a command or transaction. With exclusive, later commands wait for it.
 func (u scriptUse) start(c *Conn, call *Call, exclusive bool) {
 	for _, name := range u.functions {
 		found, leased := c.scripts.leasedLibrary(name)
@@ -55,12 +55,13 @@ func (u scriptUse) start(c *Conn, call *Call, exclusive bool) {
 	}
 }
 
-// scriptCall takes the replies to a call with scripts before its other conversions do.
+// scriptCall intercepts the replies to a call with scripts or functions. It answers their
+// questions, and delays the reply to a change of libraries until all leases have ended.
 type scriptCall struct {
 	conn             *Conn
 	call             *Call
 	firstSeq         int32
-	nextConverter    func(*Call, []byte) ([]byte, bool) // see Call.convertReply
+	nextConverter    func(*Call, []byte) ([]byte, bool) // the previous Call.convertReply, or nil
 	answers          []byte
 	questions        int
 	changesLibraries bool
@@ -92,8 +93,8 @@ func (d *scriptCall) convertReply(call *Call, reply []byte) ([]byte, bool) {
 	return d.nextConverter(call, reply)
 }
 
-// isLastCommand reports whether a call's command can still be made to run alone. A SELECT whose reply is
-// muted leaves no trace in the reply queue.
+// isLastCommand reports whether a call's command can still be made exclusive. A SELECT whose reply
+// is muted leaves no trace in the reply queue.
 func (c *Conn) isLastCommand(call *Call) bool {
 	return call.replyNumber == c.replies.headNumber+uint64(c.replies.size())-1 && call.table == c.db.table
 }
@@ -141,7 +142,8 @@ func (d *scriptCall) resendWithAnswer(q redis.Question) {
 	})
 }
 
-// answerQuestion needs no check of permissions, because the primary has let the user read the table.
+// answerQuestion needs no check of permissions, because the primary has let the user read the
+// table.
 func (c *Conn) answerQuestion(q redis.Question, done func(scriptResult)) {
 	w := resp.Writer{V3: q.V3}
 	switch name := strings.ToLower(string(q.Words[0])); {

@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// isUnroutedScript reports whether a script may use any key; see addScriptRetries.
+// isUnroutedScript reports whether a script declares no key, so that its partition is unknown.
 func (c *Conn) isUnroutedScript(cmd *command) bool {
 	return cmd.placement.Keys == 0 && !c.db.layout.Single
 }
@@ -25,9 +25,9 @@ func (c *Conn) startScript(cmd *command, use scriptUse) {
 	use.start(c, call, unrouted)
 }
 
-// addScriptRetries prepares the call of a script for two replies after which it is sent again. A user
-// without the write permission may run a script that only reads. And a script that declares no key
-// runs in the partition of the first key that it uses; no other command may be in flight then.
+// addScriptRetries prepares the call of a script for two replies after which it is sent again. A
+// user without the write permission may run a script that only reads. And a script that declares no
+// key runs in the partition of the first key that it uses; no other command may be in flight then.
 func addScriptRetries(c *Conn, call *Call, unrouted bool) {
 	var denial []byte
 	layout := c.db.layout

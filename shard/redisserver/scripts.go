@@ -51,8 +51,8 @@ func (s *scriptFinder) awaitLookup(words [][]byte, start func(done func(scriptRe
 	return result, true
 }
 
-// discardLookup discards the result of a lookup whose command was refused meanwhile, as after a move of
-// its slot. A later command with the same words must not get it.
+// discardLookup discards the result of a lookup whose command was refused meanwhile, as after a
+// move of its slot. A later command with the same words must not get it.
 func (s *scriptFinder) discardLookup() { s.commandHash = 0 }
 
 // Scripts whose source is known do not wait long for the partition that stores them, which may be

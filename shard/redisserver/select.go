@@ -14,7 +14,8 @@ import (
 	"pegasus/shard/internal/redis/databases"
 )
 
-// SELECT, and the list of the databases that exist. Package databases has the rule for their numbers.
+// SELECT, and the list of the databases that exist. Package databases has the rule for their
+// numbers.
 
 // numbersByName reports whether tables outside of redis.tables have numbers. A server of an earlier
 // release would leave them out of FLUSHALL.
@@ -33,7 +34,7 @@ func (s *Server) listing() databases.Listing {
 }
 
 // recentListing returns false while the command has to wait for a recent listing. Without an answer
-// from the meta servers, the last one has to do.
+// from the meta servers, it uses the last one.
 func (c *Conn) recentListing() (l databases.Listing, ready bool) {
 	l = c.server.listing()
 	return l, l.Recent || l.Stalled || !c.awaitMetadata(routingTimeout)

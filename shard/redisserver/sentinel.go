@@ -23,7 +23,7 @@ type Sentinel struct {
 	Names []string
 	// Port is that of the Sentinel listener, or 0.
 	Port int
-	// View is the latest choice.
+	// View is the latest choice of the master.
 	View atomic.Pointer[sentinel.View]
 	// Asked says that a client has sent SENTINEL.
 	Asked atomic.Bool
@@ -34,7 +34,8 @@ func (s *Sentinel) reservesChannel(channel []byte) bool {
 	return len(s.Names) > 0 && string(channel) == sentinel.SwitchChannel
 }
 
-// coversSubscription reports whether a subscription is only for Sentinel events, which need no permission.
+// coversSubscription reports whether a subscription is only for Sentinel events, which need no
+// permission.
 func (s *Sentinel) coversSubscription(kind pubsub.Kind, names []string) bool {
 	other := func(name string) bool { return !sentinel.IsChannel(name) }
 	return len(s.Names) > 0 && kind == pubsub.Channel && !slices.ContainsFunc(names, other)

@@ -93,7 +93,7 @@ func (s *splitCommand) fillWindow() {
 	}
 }
 
-// recordPartReply has further parts start in a later turn of the loop. s may be nil.
+// recordPartReply schedules further parts for a later turn of the loop. s may be nil.
 func (s *splitCommand) recordPartReply(number uint64, text []byte) {
 	if s == nil || s.replyNumber != number {
 		return

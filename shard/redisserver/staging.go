@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// chunkedBuffer are consecutive bytes that grow without a large copy.
+// chunkedBuffer is a byte sequence that is stored in chunks, so that it grows without a large copy.
 type chunkedBuffer struct {
 	chunks [][]byte
 	bytes  int
@@ -34,7 +34,7 @@ type staging struct {
 	source        []byte // the commands as the request refers to them, while it is prepared
 }
 
-// requestFieldBytes is more than the fields of a request take beside its hash key and its commands.
+// requestFieldBytes is an upper bound on a request's size without its hash key and commands.
 const requestFieldBytes = 256
 
 // prepare reports whether a command can be executed now, or else starts to copy it.

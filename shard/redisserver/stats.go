@@ -2,8 +2,9 @@ package redisserver
 
 import "pegasus/shard/internal/redis/inspect"
 
-// statsRecorder counts the commands of a connection in the counters of its loop. It reads no clock: the
-// loop's latest reading is that of the turn, or of the reads or writes that it has just answered.
+// statsRecorder counts the commands of a connection in the counters of its loop. It reads no clock:
+// the loop's latest reading is that of the turn, or of the reads or writes that it has just
+// answered.
 type statsRecorder struct {
 	*inspect.Loop
 	current unansweredCommand // the command that is being executed, if stats is set
@@ -48,7 +49,8 @@ func (t *statsRecorder) execute(c *Conn, cmd *command) verdict {
 	return v
 }
 
-// countReply takes the text of a reply. One that is sent at once has the number of the next pending one.
+// countReply counts a reply if it is an error. A reply that is sent at once has the number of the
+// next entry.
 func (t *statsRecorder) countReply(reply uint64, text []byte) {
 	if len(text) > 0 && text[0] == '-' {
 		t.countFailure(reply, text)
@@ -71,7 +73,7 @@ func (t *statsRecorder) countFailure(reply uint64, text []byte) {
 	}
 }
 
-// countLatencies ends the commands whose replies have left a queue.
+// countLatencies adds the latencies of the commands whose replies have left the queue.
 func (t *statsRecorder) countLatencies(q *replyQueue) {
 	if t.head == len(t.pending) || t.pending[t.head].replyNumber >= q.headNumber {
 		return

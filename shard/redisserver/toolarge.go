@@ -7,13 +7,14 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// The primary applies limits.max_redis_write. The port refuses what no request could carry, without
-// buffering it, and values that the primary would accept only because of FramingBytes.
+// The primary applies limits.max_redis_write. The port refuses a command that no request could
+// carry, without buffering it, and values that the primary would accept only because of
+// FramingBytes.
 
 // FramingBytes is the room for keys and framing beside a value of the largest size.
 const FramingBytes = 256 << 10
 
-// requestOverheadBytes is more than a request needs besides its commands: their hash key, and the headers.
+// requestOverheadBytes is an upper bound on the size of a request's hash key and headers.
 const requestOverheadBytes = 72 << 10
 
 // MaxCommand returns Server.MaxBytes for servers that accept frames and writes of some sizes.

@@ -20,8 +20,8 @@ type trackingHost interface {
 	OnLoop(fn func())
 }
 
-// trackingState is the state of a connection that has had tracking on, or has received the invalidations of
-// another. It implements tracking.Cache. A nil cache tracks nothing.
+// trackingState is the state of a connection that has had tracking on, or has received the
+// invalidations of another. It implements tracking.Cache. A nil pointer tracks nothing.
 type trackingState struct {
 	conn   *Conn
 	client *tracking.Client // nil while tracking is off

@@ -17,7 +17,7 @@ const (
 	maxPrefixBytes = 64 << 10
 )
 
-// trackingMode says which keys a connection hears of.
+// trackingMode says for which keys a connection gets invalidations.
 type trackingMode struct{ broadcast, optIn, optOut bool }
 
 // trackingOptions are the arguments of CLIENT TRACKING.

@@ -11,16 +11,18 @@ import (
 // invalidations before the job, as from a single Redis. So a reply that delivers elements waits for
 // the invalidations of all earlier writes, and is sent behind them.
 
-// mayDeliverJob reports whether the reply to a command may be a job. t is the open transaction, or nil.
+// mayDeliverJob reports whether the reply to a command may be a job. t is the open transaction, or
+// nil.
 func (cmd *command) mayDeliverJob(t *transaction) bool {
 	return !cmd.inTransaction && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.hasPop && cmd.Name == "exec")
 }
 
-// markCrossTagWrite marks the reply to a write across hash keys. Its home replies before the
+// markCrossTagWrite marks the reply to a write across hash keys. Its coordinator replies before the
 // other partitions have invalidated their keys, and the client would read its old values.
 func (a *pendingReply) markCrossTagWrite() { a.isCrossTagWrite = !a.isMuted }
 
-// delayForInvalidations reports whether a reply has to wait for invalidations. It is then answered again.
+// delayForInvalidations reports whether a reply has to wait for invalidations. If so, it calls
+// fillReply again after them.
 func (t *trackingState) delayForInvalidations(number uint64, text []byte) bool {
 	c := t.conn
 	if !t.isOn() || t.target != nil || !c.v3 || c.replies.willDrop(number) {

@@ -154,8 +154,8 @@ func (t *transaction) addLocal(respond func(*resp.Writer)) []byte {
 	return queuedReply
 }
 
-// deferReply keeps the reply to a command that had to run when it was queued, and returns the reply for
-// now. Outside a transaction t is nil, and that is the reply itself.
+// deferReply keeps the reply to a command that had to run when it was queued, and returns the reply
+// for now. Outside a transaction t is nil, and that is the reply itself.
 func (t *transaction) deferReply(reply []byte) []byte {
 	if t == nil {
 		return reply

@@ -18,7 +18,7 @@ func (s *Server) requireVersion(gate proto.ClusterVersion, feature string) error
 	return clusterversion.Require(s.ClusterVersion(), gate, feature)
 }
 
-// gateCommand is require for a command, with the refusal as a reply.
+// gateCommand is requireVersion for a command, with the refusal as a reply.
 func (s *Server) gateCommand(gate proto.ClusterVersion, name string) verdict {
 	if !s.hasVersion(gate) { // checked first, because the text allocates
 		if err := s.requireVersion(gate, "'"+name+"'"); err != nil {

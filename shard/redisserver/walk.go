@@ -21,7 +21,8 @@ func (c *Conn) preparePartitionCall(number uint64, partition int32, write bool, 
 	return call
 }
 
-// routeToShare makes the next attempt of a call cover a share. Without words the command stays the same.
+// routeToShare makes the next attempt of a call cover a share. Without words the command stays the
+// same.
 func (c *Conn) routeToShare(call *Call, m *route.Map, share route.Share, words ...[]byte) {
 	hash := share.Hash()
 	call.fixedPartition = m.Partition(hash)
@@ -40,8 +41,8 @@ type walker struct {
 	begin func(m *route.Map) []int32
 	// request returns the command that continues a partition.
 	request func(position []byte) [][]byte
-	// handleReply takes its reply, which may be an error, and returns the next position, or else the reply
-	// that ends the walk.
+	// handleReply gets the reply to a request, which may be an error. It returns the next position,
+	// or else the reply that ends the walk.
 	handleReply func(text []byte) (next, reply []byte)
 	// finalReply returns the reply after the last partition.
 	finalReply func() []byte

@@ -19,7 +19,7 @@ type window struct {
 const (
 	// targetLatency is the time within which the requests in flight should be answered.
 	targetLatency = 500 * time.Millisecond
-	// backoffPeriod is how long a connection stays cautious after a refusal as busy.
+	// backoffPeriod is how long a connection backs off after a refusal as busy.
 	backoffPeriod = 5 * time.Second
 	// stuckAfter is the age of the oldest request at which no further request is sent. A primary
 	// sheds a write much later, so no later write of the connection is on its way then.
@@ -29,7 +29,8 @@ const (
 	initialWindow  = 32
 	maxWindow      = 2048 // half of a partition's write queue
 	maxWindowBytes = 8 << 20
-	// maxExpectedReplyBytes limits the expected replies, which a primary's loop may copy in a single turn.
+	// maxExpectedReplyBytes limits the expected replies, which a primary's loop may copy in a
+	// single turn.
 	maxExpectedReplyBytes = 1 << 20
 
 	firstBusyPause = 64 * time.Millisecond
@@ -45,7 +46,8 @@ type windowEntry struct {
 	isWrite  bool
 }
 
-// hasCapacity reports whether a request may be sent. oldest is when the oldest one in flight was sent.
+// hasCapacity reports whether a request may be sent. oldest is when the oldest one in flight was
+// sent.
 func (w *window) hasCapacity(f *windowEntry, oldest, now int64) bool {
 	switch {
 	case w.inFlight == 0:
@@ -90,7 +92,7 @@ func (w *window) adaptLimit(f *windowEntry, now int64) {
 	}
 }
 
-// recordReplySize takes the size of a result.
+// recordReplySize adds the size of a result to the moving average.
 func (w *window) recordReplySize(bytes int) { w.meanReplyBytes += (bytes - w.meanReplyBytes) / 4 }
 
 // backOff halves the limit after a refusal as busy, and returns the pause before the next attempt.

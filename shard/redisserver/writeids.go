@@ -17,8 +17,8 @@ import (
 const (
 	// maxStreams bounds the streams of a loop, because tables come and go.
 	maxStreams = 1 << 16
-	// maxIDAge is how long, in failover timeouts, a write may keep its ID while its connection makes
-	// no progress.
+	// maxIDAge is how long, in failover timeouts, a write may keep its ID while its connection
+	// makes no progress.
 	maxIDAge = 2
 )
 
@@ -75,7 +75,7 @@ func (r *retryState) classifyFailure(l *callList, write bool, outcome route.Outc
 	return v
 }
 
-// releaseID ends a write that has had an ID.
+// releaseID releases the ID of a write and resets the state. Without an ID it does nothing.
 func (r *retryState) releaseID() {
 	if r.hasHadID() {
 		r.link.End()
@@ -83,8 +83,8 @@ func (r *retryState) releaseID() {
 	}
 }
 
-// assignWriteID sets the ID for the next attempt of a write. It returns false if the write has to wait for
-// its predecessor instead.
+// assignWriteID sets the ID for the next attempt of a write. It returns false if the write has to
+// wait for its predecessor instead.
 func (l *callList) assignWriteID(call *Call, g proto.GPID, now int64) (ok bool) {
 	if !call.isOvertaken && call.Code.TakesID() {
 		call.retry.issueID(l.conn.host, g, now)
@@ -118,8 +118,8 @@ func (l *callList) predecessor(call *Call, partition int32) *Call {
 	return nil
 }
 
-// unroutedWrite returns the oldest call if it is a write whose attempt has found no routes. They arrive
-// from another goroutine, so the next call may find them.
+// unroutedWrite returns the oldest call if it is a write whose attempt has found no routes. They
+// arrive from another goroutine, so the next call may find them.
 func (l *callList) unroutedWrite() *Call {
 	if l.head < len(l.active) {
 		if first := l.active[l.head]; first.isWrite && first.wasAttempted && first.routeMap == nil {
@@ -129,7 +129,8 @@ func (l *callList) unroutedWrite() *Call {
 	return nil
 }
 
-// writtenPartition returns the partition of a write to a table, or -1 for any other call and for nil.
+// writtenPartition returns the partition of a write to a table, or -1 for any other call and for
+// nil.
 func (c *Call) writtenPartition(table *routes.Table, m *route.Map) int32 {
 	switch {
 	case c == nil || !c.isWrite || c.table != table || c.crossTag != nil:
@@ -150,7 +151,7 @@ type writeIndex struct {
 	latestByPartition []int32    // by partition, a place after which no indexed write belongs to it
 }
 
-// predecessorSearchStart returns the index in list at which the search for a predecessor begins.
+// predecessorSearchStart returns the index in active at which the search for a predecessor begins.
 func (l *callList) predecessorSearchStart(call *Call, partition int32) int {
 	x, own := &l.writeIndex, l.indexOf(call.firstSeq)
 	if own-l.head <= maxLinearSearch || call.routeMap == nil || int(partition) >= len(call.routeMap.Entries) {
@@ -178,8 +179,8 @@ func (l *callList) predecessorSearchStart(call *Call, partition int32) int {
 // isForOtherTable reports whether the ID was issued for another table.
 func (r *retryState) isForOtherTable(app int32) bool { return r.hasHadID() && r.app != app }
 
-// resetWriteID makes a call a new write, for another table or with other arguments. It returns false
-// if the call has ended instead, because an earlier attempt may have been executed.
+// resetWriteID makes a call a new write, for another table or with other arguments. It returns
+// false if the call has ended instead, because an earlier attempt may have been executed.
 func (l *callList) resetWriteID(call *Call) bool {
 	if call.retry.InDoubt() {
 		l.finishWithUnknownOutcome(call)
@@ -189,8 +190,8 @@ func (l *callList) resetWriteID(call *Call) bool {
 	return true
 }
 
-// releaseOldWriteIDs takes the IDs from writes that have waited for long, as for a client that does not
-// read. They hold back the acknowledgements of all connections of the loop.
+// releaseOldWriteIDs releases the IDs of writes that have waited long, for example because the
+// client does not read. Those IDs hold back the acknowledgements of all connections of the loop.
 func (l *callList) releaseOldWriteIDs(now int64) {
 	if l.window.inFlight > 0 { // a successor in flight could pass them
 		return

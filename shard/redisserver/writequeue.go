@@ -11,8 +11,8 @@ import (
 
 // In the spread layout, a pipeline of pushes to different keys would take one replication for each,
 // since each waits for the one before. So a write that has to wait is queued with the writes behind
-// it, and they are sent as one transaction. If that fails as a whole, it has had no effect, and they
-// are sent one by one.
+// it, and they are sent as one transaction. If that fails as a whole, it has had no effect, and
+// they are sent one by one.
 
 // The limits of a queue.
 const (
@@ -76,7 +76,7 @@ func (c *Conn) writeQueueIsDue() bool {
 	return len(q.writes) > 0 && !q.batchIsActive && !c.closed && q.writes[0].replyNumber == c.replies.headNumber
 }
 
-// sendQueuedWrites starts the call of the queued writes if it is their turn.
+// sendQueuedWrites starts the call of the queued writes if they are due.
 func (c *Conn) sendQueuedWrites() {
 	if !c.writeQueueIsDue() {
 		return
@@ -116,7 +116,7 @@ func (c *Conn) sendQueuedWrites() {
 	c.resumeInput()
 }
 
-// answerBatch answers the writes of a batch but the first, and returns the reply to that.
+// answerBatch answers all writes of a batch except the first, and returns the reply to the first.
 func (c *Conn) answerBatch(batch []queuedWrite, text []byte) (first []byte) {
 	_, replies, _ := resp.Cut(text)
 	for i, w := range batch {
