@@ -11,17 +11,17 @@ import (
 // blockingSpec describes a blocking command by its non-blocking counterpart, which is tried
 // whenever a key has changed. An attempt that finds nothing must write nothing.
 type blockingSpec struct {
-	timeout time.Duration // 0: none
+	timeout time.Duration // 0 means no timeout.
 	keys    [][]byte
-	// queueName names the commands that compete for the same elements; see blocking.Request.
+	// queueName groups the commands that compete for the same elements. It is "" for XREAD.
 	queueName string
-	// firstAttempt, unless nil, is a first attempt on all keys.
+	// firstAttempt, unless nil, is a command that tries all keys. It is cleared by its result.
 	firstAttempt [][]byte
-	// attemptFor returns the command to try for a key. With joint it covers all keys.
+	// attemptFor returns the command that tries one key, or all keys if attemptCoversAllKeys.
 	attemptFor           func(key []byte) [][]byte
 	attemptCoversAllKeys bool
 	// convertResult converts the reply to an attempt, or returns nil if it found nothing. key is
-	// nil for the opening. With again, all keys are tried again at once.
+	// nil for firstAttempt. With again, all keys are tried again at once.
 	convertResult func(key, text []byte, waited bool) (reply []byte, again bool)
 }
 

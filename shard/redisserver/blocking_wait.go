@@ -33,51 +33,64 @@ const (
 	maxUnreservedWaitBytes = 4 << 10
 )
 
-// blockedCommand is a command that blocks its connection.
+// blockedCommand is a running blocking command. It runs exclusively, so a connection has at most
+// one. At most one attempt is in flight, and the command does not time out normally while that
+// attempt may have taken an element. Its timestamps are Host.Now values, in nanoseconds.
 type blockedCommand struct {
 	blockingSpec
-	conn              *Conn
-	memory            membudget.Account
-	sendReply         func(text []byte)
-	layout            keystore.Layout // of the hash keys in waits
-	waiterID          int64
-	startedAt         int64
-	allKeysWereEmpty  bool // all keys were found empty once
-	lastAttemptFailed bool // the latest attempt has had no result
-	unblockWithError  bool // CLIENT UNBLOCK has asked for an error
-	keyWaits          []keyWait
+	conn      *Conn
+	memory    membudget.Account
+	sendReply func(text []byte)
+	layout    keystore.Layout // The hash keys in keyWaits are valid for it.
+	// waiterID identifies the command in the queues of the primaries. It is random and never 0.
+	waiterID  int64
+	startedAt int64
+	// allKeysWereEmpty is set once every key has been found empty. No REDIS_WAIT is sent before.
+	allKeysWereEmpty bool
+	// lastAttemptFailed is true from a failed attempt to the next result. A timeout meanwhile is an
+	// error instead of a null reply, because a key may have changed.
+	lastAttemptFailed bool
+	unblockWithError  bool // CLIENT UNBLOCK has asked for an error.
+	// keyWaits has an entry for each distinct key, in the order of the command.
+	keyWaits []keyWait
+	// attempt is the latest attempt, for keyWaits[attemptKeyIndex]. attemptSentAt is when it was
+	// last sent, not counting the repeats while it is in doubt.
 	attempt           blockingRequest
-	attemptKeyIndex   int    // index of the key of trying
-	attemptSentAt     int64  // when trying was last sent without being in doubt
-	attemptIsCrossTag bool   // trying has several hash keys
-	reply             []byte // not nil once the command has its result
+	attemptKeyIndex   int
+	attemptSentAt     int64
+	attemptIsCrossTag bool
+	// reply is nil until the command has its result. advance then sends it and ends the command.
+	reply []byte
 
-	// These keep the work for a reply independent of the number of keys.
-	keyIndexBySeq map[int32]int // the key of each unanswered wait
-	firstReady    int           // no earlier key is ready
-	changedKeys   []int         // the keys that advance must look at
-	nextDueAt     int64         // no other key is due earlier
+	// The remaining fields keep the work for a reply independent of the number of keys.
+	// keyIndexBySeq maps the sequence number of each unanswered REDIS_WAIT to its key.
+	keyIndexBySeq map[int32]int
+	firstReady    int   // No key before this index needs an attempt.
+	changedKeys   []int // The next advance must examine these keys.
+	nextDueAt     int64 // No other key is due before this time.
 }
 
-// keyWait is the state of one key of a blocked command.
+// keyWait is the state of one key of a blocked command, with its REDIS_WAIT request.
 type keyWait struct {
 	blockingRequest
 	key, hashKey []byte
-	needsAttempt bool // the key must be tried
-	wasTried     bool // it was tried since the last wait
-	mayBeQueued  bool // its primary may have the command in a queue
-	isPolling    bool // blockingRequest.dueAt is the time of the next attempt
+	needsAttempt bool // The key is untried, or may have changed since its last attempt.
+	wasTried     bool // An attempt has found the key empty since the last REDIS_WAIT.
+	mayBeQueued  bool // The primary may have the command in a queue, which close must leave.
+	isPolling    bool // The primary accepts no wait, so the key is tried again at dueAt.
 }
 
-// blockingRequest is a request of a blocked command.
+// blockingRequest is an attempt or a REDIS_WAIT of a blocked command. The zero value is due at
+// once.
 type blockingRequest struct {
-	seq       int32
-	inFlight  bool
-	dueAt     int64 // the deadline for the reply if sent, otherwise the earliest time to send
+	seq      int32
+	inFlight bool
+	// dueAt is the deadline of the reply while inFlight, and otherwise the earliest time to send.
+	dueAt     int64
 	retry     retryState
 	routeMap  *route.Map
 	partition int32
-	keyIndex  int // of a wait: the index of its key
+	keyIndex  int // keyIndex is the index in keyWaits of a REDIS_WAIT.
 }
 
 // block runs a blocking command, whose arguments it keeps. The connection processes no other

@@ -11,53 +11,78 @@ import (
 	"pegasus/shard/internal/limits/membudget"
 )
 
-// Call is a request to a partition.
+// Call is a request to a partition, with the state of its retries. It belongs to the callList of
+// its connection, which reuses it after it ends, so a timer must look it up by firstSeq. It awaits
+// the reply to at most one attempt. Its timestamps are Host.Now values, in nanoseconds.
 type Call struct {
 	Code proto.Code
-	Seq  int32 // identifies the reply to the current attempt
-	Hash uint64
+	Seq  int32  // Seq identifies the reply to the current attempt.
+	Hash uint64 // Hash is the partition hash.
 	Args []byte
-	ID   proto.WriteID // of the current attempt
+	ID   proto.WriteID // ID is the write ID of the current attempt, or zero.
 
 	scope
-	firstSeq       int32      // its first sequence number, which orders the calls
-	routeMap       *route.Map // the routing table used for sending
-	fixedPartition int32      // -1: determined by Hash
-	replyNumber    uint64
-	replyPart      int // index among the parts of the answer
-	isWrite        bool
-	inFlight       bool   // sent and not yet answered
-	keyFingerprint uint64 // hash of its single key; 0: it may touch any key of its hash key
-	isOvertaken    bool   // a later write to its key was executed
-	isExclusive    bool   // the connection processes no other command until it ends
-	isFollowUp     bool   // the request depends on the reply to an earlier one
-	isSuspended    bool   // its turn continues it later; see scriptCall.suspend
-	// isSuperseded says that other calls continue its command, so its end does not answer that.
-	isSuperseded     bool
-	retry            retryState
-	earlyResult      []byte           // a result that waits for the call's predecessors, see callList.keepEarlyResult
-	writePathCounter *uint16          // its count in callList.writePathReads, if it is a read in the write path
-	crossTag         *crossTagRequest // nil unless it has several hash keys
+	// firstSeq is the initial Seq. It never changes, and orders the calls of a connection.
+	firstSeq int32
+	// routeMap is the routing table of the latest attempt, or nil if none was known.
+	routeMap *route.Map
+	// fixedPartition is the target partition, or -1 if Hash determines it.
+	fixedPartition int32
+	// replyNumber and replyPart name the pendingReply part that the call fills, if onResult is nil.
+	replyNumber uint64
+	replyPart   int
+	// isWrite is true for a call in the write path, including a read that follows a write there.
+	isWrite bool
+	// inFlight is true while an attempt is counted in the window.
+	inFlight bool
+	// keyFingerprint is a hash of the call's only key, or 0 if it may use any key of its hash key.
+	keyFingerprint uint64
+	// isOvertaken is set when a later write to its key may have been executed. A write is then not
+	// retried, because it would undo that one.
+	isOvertaken bool
+	// isExclusive is true if the call is counted in Conn.exclusiveCommands.
+	isExclusive bool
+	// isFollowUp is set when convertReply continues the call with another request. Such a request
+	// is never overdue.
+	isFollowUp bool
+	// isSuspended is true while a scriptCall keeps the call from being sent or timing out.
+	isSuspended bool
+	// isSuperseded is set when other calls take over its command. Its end then fills no reply.
+	isSuperseded bool
+	retry        retryState
+	// earlyResult is a result that is valid only once the call's predecessors have ended, or nil.
+	earlyResult []byte
+	// writePathCounter points into callList.writePathReads for a read in the write path, or is nil.
+	writePathCounter *uint16
+	crossTag         *crossTagRequest // crossTag is nil unless the request has several hash keys.
 
-	windowEntry      windowEntry
-	firstAttemptAt   int64         // when its current request was first attempted
-	timeLeft         time.Duration // of its time limit, when it was sent
-	wasAttempted     bool          // began is set
-	isWaiting        bool          // listed in callList.waiting
-	wasRerouted      bool          // an attempt has found no primary that serves
-	hasFailoverLimit bool          // it has the time limit of a fail-over
-	startNumber      uint64        // see outage
-	lastRefusal      proto.ErrCode // of the latest attempt
-	reservedBytes    int           // bytes in callList.memory
-	exceedsBudget    bool          // the budget had no room for them
+	windowEntry windowEntry
+	// firstAttemptAt is when the current request began. It is valid only while wasAttempted is set.
+	firstAttemptAt int64
+	timeLeft       time.Duration // timeLeft is the timeout of the current attempt.
+	wasAttempted   bool
+	isWaiting      bool // The call is listed in callList.waiting.
+	// wasRerouted is set when the request has failed in a way that suggests a failover.
+	wasRerouted bool
+	// hasFailoverLimit extends the request's time limit from Limits.Reply to Limits.Failover.
+	hasFailoverLimit bool
+	// startNumber counts the connection's started calls from 1, so that outage finds overdue ones.
+	startNumber uint64
+	// lastRefusal is the code with which the latest attempt, or that of its predecessor, was
+	// refused. It is ErrOK without a refusal, and after a result.
+	lastRefusal proto.ErrCode
+	// reservedBytes is the call's share of callList.memory. exceedsBudget is true if the budget had
+	// no room for it; the call is then sent only while no other is in flight.
+	reservedBytes int
+	exceedsBudget bool
 
-	// beforeAttempt, unless nil, adapts the request to the routes of each attempt, or returns its
-	// reply.
+	// beforeAttempt, unless nil, adapts the request to the routes of each attempt. If it returns a
+	// reply, the request is not sent.
 	beforeAttempt func(*route.Map) (reply []byte)
 	// convertReply converts a reply for the client; nil passes it on unchanged. If done is false,
 	// the call continues with another request.
 	convertReply func(c *Call, text []byte) (reply []byte, done bool)
-	// onResult receives the encoded result or the error reply of a call that is a step of a task.
+	// onResult, unless nil, receives the encoded result or the error reply in place of the client.
 	onResult func(result, failure []byte)
 }
 
@@ -76,37 +101,49 @@ func (c *Call) partition() tablePartition {
 
 var keySeed = maphash.MakeSeed()
 
-// callList sends the requests of a connection to the primaries, retries them in command order, and
-// ends them with a reply or a timeout.
+// callList sends the calls of a connection to the primaries, retries them in command order, and
+// ends each with a reply or a timeout. From start to end, a call is counted exactly once in
+// activeByBucket or activeCrossTag, so a change of its Hash, isWrite or crossTag must move that
+// count.
 type callList struct {
 	conn *Conn
 	rand route.Rand
 	// layout is the layout for which the latest command was routed.
 	layout keystore.Layout
-	// hasRebuiltCall says that a call was rebuilt for another layout, and is not counted as later
-	// commands expect.
+	// hasRebuiltCall is set when a call is rebuilt for another layout. Its counts then no longer
+	// order later commands, so Conn.admit waits for all replies before it clears the flag.
 	hasRebuiltCall bool
 
-	active  []*Call // the calls in flight, by sequence number
-	head    int     // index of the oldest call in flight
+	// active holds the calls by consecutive firstSeq, up to lastSeq, with nil for an ended one.
+	// head is the index of the oldest call that has not ended, or len(active).
+	active  []*Call
+	head    int
 	lastSeq int32
 	free    []*Call
-	// renumbered has the calls whose Seq is not their place, by Seq.
+	// renumbered holds the calls whose Seq differs from their firstSeq, by Seq.
 	renumbered map[int32]*Call
 
-	activeByBucket [2][hashBuckets]uint16 // reads and writes in flight, by hash key bucket
-	writePathReads [hashBuckets]uint16    // the reads among those writes; see Conn.prepareCall
+	// activeByBucket counts the active reads (0) and writes (1) by partition hash modulo
+	// hashBuckets. writePathReads counts the reads that are among those writes.
+	activeByBucket [2][hashBuckets]uint16
+	writePathReads [hashBuckets]uint16
 	crossTagUses   crossTagUses
-	activeCrossTag uint16  // stands for busy for the calls that cross hash keys
-	waiting        []*Call // calls to retry or for which the window has no room, in order
-	retryPaused    bool    // again will send them
-	toResume       []int32 // the places of the calls to continue
-	roomTimerSet   bool    // the timer of hasRoom is set
-	expiryTimerSet bool    // the expiry timer is set
-	usesWriteIDs   bool    // it has had a write while the cluster has write IDs
-	inRouteChecker bool    // listed in the loop's routeChecker
+	// activeCrossTag counts the active calls with several hash keys, which are in no bucket.
+	activeCrossTag uint16
+	// waiting holds the calls that wait for a retry, a predecessor or room, in command order, and
+	// may still list some that have timed out. Data parses no command until it is empty.
+	waiting []*Call
+	// retryPaused keeps the waiting calls from being sent, from scheduleRetry to endRetryPause.
+	retryPaused bool
+	// toResume holds the firstSeq of each call that the next resume sends.
+	toResume       []int32
+	roomTimerSet   bool
+	expiryTimerSet bool
+	// usesWriteIDs is set by the first write in a cluster that has write IDs, and never cleared.
+	usesWriteIDs   bool
+	inRouteChecker bool
 
-	earlyResultBytes int // in Call.earlyResult
+	earlyResultBytes int // earlyResultBytes is the total size of all Call.earlyResult.
 
 	window     window
 	outage     outage

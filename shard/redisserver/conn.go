@@ -5,6 +5,10 @@
 // A Conn belongs to the event loop of its connection. It sends Pegasus requests (package proto), so
 // the same permissions, limits and guarantees apply as to any client. dispatch.go is the path that
 // every command takes.
+//
+// A command comes from the client. A call sends one request at a time for it, and each sending of a
+// request is an attempt. A call is active from its start to its end, and in flight during an
+// attempt. While an exclusive command runs, no later one starts.
 package redisserver
 
 import (
@@ -70,24 +74,26 @@ type Host interface {
 	Address() string
 }
 
-// Server holds the state that the connections of a server share.
+// Server holds the state that the connections of a server share, across event loops. Its settings
+// must not change once it has a connection; the other fields are safe for concurrent use.
 type Server struct {
 	Routes *routes.Routes
 	// Tables are the first databases. Catalog knows the later ones; nil means that there are none.
 	Tables  []string
 	Catalog *databases.Catalog
-	// Indexes maps each geo table to its index table. Layout applies to all indexes.
+	// Indexes maps each geo table to its index table. GeoLayout applies to all indexes.
 	Indexes   map[string]string
 	GeoLayout geoindex.Layout
 	// AllowFlush allows FLUSHDB and FLUSHALL.
 	AllowFlush bool
-	// MaxPendingCommands limits the pending commands of a connection.
+	// MaxPendingCommands is the number of pending replies at which a connection pauses its input.
 	MaxPendingCommands int
-	// MaxBytes bounds a command or a transaction, and MaxValue a word of a write; 0: only MaxBytes.
+	// MaxBytes limits the size of a command or a transaction. MaxValue limits one argument of a
+	// write, in bytes; 0 means that only MaxBytes applies.
 	MaxBytes, MaxValue int
 	// Memory is the server's budget; nil means no limit.
 	Memory *membudget.Budget
-	// Limits has the timeouts of requests; see callList.deadline.
+	// Limits has the time limit of a request, and the longer one that applies during a failover.
 	Limits timelimit.Limits
 	// Self is the ID of this server.
 	Self string
@@ -104,6 +110,7 @@ type Server struct {
 	ClusterVersion func() proto.ClusterVersion
 	Sentinel       Sentinel
 
+	// keyCursors maps SCAN's cursors to positions; elementCursors those of HSCAN, SSCAN and ZSCAN.
 	keyCursors, elementCursors keystore.Cursors
 	keyCounts                  keyCounts
 	clients                    clientRegistry
@@ -111,66 +118,89 @@ type Server struct {
 	syncModes                  syncModes
 }
 
-// Conn is a connection.
+// Conn is the state of one client connection. Only its event loop may use it; other goroutines read
+// the copy in published. Commands start in input order and may run concurrently, but their replies
+// leave in input order. A command that must wait to start is postponed: it stays in the input, and
+// blocks all later ones.
 type Conn struct {
 	server *Server
 	host   Host
 	owner  *fairshare.Owner
 	id     int64
 	name   string
-	lib    struct{ name, version string } // the client library, as the client reports it
-	v3     bool
+	lib    struct{ name, version string } // The client reports its library with CLIENT SETINFO.
+	v3     bool                           // The client has chosen RESP3.
 	db     database
 
-	parser            resp.Parser
-	current           command
-	exclusiveCommands int   // running commands that exclude all others
-	inputPaused       bool  // the next command waits for earlier ones
-	hasBacklog        bool  // Data has left commands in the input
-	metadataWaitStart int64 // since when the next command waits for routing information; 0: not waiting
-	closeReason       error
-	closed            bool
+	parser  resp.Parser
+	current command
+	// exclusiveCommands counts the running commands that exclude later ones. Data parses no command
+	// until it is 0.
+	exclusiveCommands int
+	// inputPaused is true between Host.Hold and Host.Release.
+	inputPaused bool
+	// hasBacklog is true while the input may hold complete commands that Data has yet to serve.
+	hasBacklog bool
+	// metadataWaitStart is the loop time at which the next command began to wait for routes or
+	// other metadata. It is 0 if the command has not waited.
+	metadataWaitStart int64
+	// closeReason, once set, discards further input, and closes the connection after its replies.
+	closeReason error
+	// closed is set by Closed. Timers cannot be canceled, so their callbacks check it.
+	closed bool
 
-	departure     departure
-	replyMode     replyMode
-	commandToSkip uint64 // the command whose reply skipNextReply drops
-	isApplication bool   // it has sent HELLO, CLIENT SETINFO or a data command
+	departure departure
+	replyMode replyMode
+	// commandToSkip is the commandCount of the command whose reply CLIENT REPLY SKIP drops.
+	commandToSkip uint64
+	// isApplication is set by HELLO, CLIENT SETINFO or a data command, which no health check sends.
+	isApplication bool
 
-	timeoutReplyDeferred bool // the next reply waits for the rest of its pipeline
-	pipelineTimerSet     bool // the timer that ends this wait is set
+	// timeoutReplyDeferred is true while the next reply is a timeout whose wording depends on the
+	// rest of its pipeline. pipelineTimerSet is true while the timer that ends this wait is set.
+	timeoutReplyDeferred bool
+	pipelineTimerSet     bool
 
 	replies      replyQueue
-	writer       resp.Writer // saves an allocation in say
+	writer       resp.Writer // replyWith reuses it to save an allocation.
 	room         replyRoom
 	calls        callList
 	latestWrites latestWrites
-	currentTags  tagSet // of the current command, in the spread layout
+	currentTags  tagSet // In the spread layout, routeSpread sets it for the current command.
 	writeQueue   writeQueue
-	// deletionBarrier is the number of the first reply after the writes that a deletion must
-	// follow.
+	// deletionBarrier is the number of the first reply after the latest write that is not a
+	// deletion. In the spread layout, a deletion is ordered behind such writes.
 	deletionBarrier uint64
 	largeCommands   largeCommands
 
-	transaction    *transaction
-	watchedKeys    []*watchedKey
-	txMemory       membudget.Claim // of transaction and watched
-	pendingWatches int             // WATCH requests in flight
-	windowedSplit  *splitCommand   // the split command with parts that have yet to start, if any
-	blocked        *blockedCommand // the command that waits for a key, if any
-	blockedTimerAt int64           // when the timer for blocked fires; 0: none is set
-	subscriber     *subscriber     // nil before the first subscription command
-	monitor        *monitor        // nil unless it has sent MONITOR
-	tracking       *trackingState  // nil until CLIENT TRACKING concerns the connection
+	// transaction is nil outside MULTI. txMemory accounts for it and for watchedKeys.
+	transaction *transaction
+	watchedKeys []*watchedKey
+	txMemory    membudget.Claim
+	// pendingWatches counts the active calls of WATCH. Commands on keys and EXEC wait until it is
+	// 0.
+	pendingWatches int
+	// windowedSplit is the split command whose parts have not all started, or nil.
+	windowedSplit *splitCommand
+	// blocked is the running blocking command, or nil. blockedTimerAt is the loop time at which its
+	// timer fires, or 0 if none is set.
+	blocked        *blockedCommand
+	blockedTimerAt int64
+	subscriber     *subscriber    // subscriber is nil until ensureSubscriber creates it.
+	monitor        *monitor       // monitor is nil unless MONITOR is in effect.
+	tracking       *trackingState // tracking is nil until ensureTracking creates it.
 	scripts        scriptFinder
 	geo            geoExecutor
 
-	lastSentinelView *sentinel.View // the view behind the latest reply to SENTINEL, if any
-	onSentinelPort   bool           // the connection is one of the Sentinel listener
+	// lastSentinelView is the view that the client last learned, or nil if it has sent no SENTINEL.
+	lastSentinelView *sentinel.View
+	onSentinelPort   bool
 
-	stats           statsRecorder
-	published       publishedState
-	commandCount    uint64 // executed so far
-	lastCommandName string // name of the latest command
+	stats     statsRecorder
+	published publishedState
+	// commandCount counts the served commands, including refused ones, but not the current one.
+	commandCount    uint64
+	lastCommandName string
 }
 
 // New makes a connection. id is unique in the cluster.

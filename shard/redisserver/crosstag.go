@@ -27,10 +27,12 @@ const maxListedTags = 512
 
 // tagSet is the partition hashes of a request in the spread layout.
 type tagSet struct {
-	hashes       []uint64 // may repeat; incomplete if wide
-	hasSeveral   bool
+	// hashes may contain duplicates. It stops growing at maxListedTags, and isIncomplete is set if
+	// a hash is missing. Such a request runs exclusively.
+	hashes       []uint64
+	hasSeveral   bool // The request has more than one hash key.
 	isIncomplete bool
-	firstHashKey []byte // the hash key of hashes[0]
+	firstHashKey []byte // firstHashKey is the hash key of hashes[0].
 }
 
 func (s *tagSet) add(hashKey []byte) {
@@ -121,19 +123,20 @@ func (l *callList) releaseCrossTag(call *Call) {
 	}
 }
 
-// startCondition is the time at which a request in the spread layout may start.
+// startCondition says when a request in the spread layout may start.
 type startCondition uint8
 
 const (
 	startNow startCondition = iota
-	// startAfterWrites means after the connection's earlier writes.
+	// startAfterWrites is for a write that must follow earlier writes. It may join the writeQueue.
 	startAfterWrites
-	// startAfterReplies means that it must be served again when a reply has arrived.
+	// startAfterReplies postpones the command, which is checked again when a reply has arrived.
 	startAfterReplies
 )
 
-// startConditionOf orders a request among the earlier ones. signals says that a consumer may wait
-// for it.
+// startConditionOf compares a request in the spread layout with the active calls and the queued
+// writes. It changes no state. consumerMayWait orders a write behind the earlier writes to other
+// hash keys too.
 func (c *Conn) startConditionOf(tags *tagSet, write, consumerMayWait bool) startCondition {
 	l := &c.calls
 	switch {

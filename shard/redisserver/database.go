@@ -27,12 +27,12 @@ type scope struct {
 
 // database is the table that a connection has selected.
 type database struct {
-	scope  // of the current command
+	scope  // The current command uses this copy.
 	server *Server
-	number int // 0 if the table was selected by name
+	number int // number is 0 if the table was selected by name.
 
-	// layoutView is the source of layout. stale is a view that the meta servers failed to refresh
-	// in time.
+	// layoutView is the view from which layout was read. staleView is a view that the meta servers
+	// failed to refresh in time, so that no further refusal waits for it.
 	layoutView, staleView *routes.View
 
 	// listingTicket is the listing that the command with the number ticketCommand waits for.

@@ -31,13 +31,13 @@ const (
 // departure is the state of a connection whose client has ended its input.
 type departure struct {
 	inputEnded      bool
-	endedAt         int64         // loop time of the end
-	waitAtEnd       time.Duration // by then, for the next reply
-	routesAtTimeout *route.Map    // by which that command was sent, if it has timed out
-	isStopped       bool
+	endedAt         int64         // endedAt is the loop time at which the input ended.
+	waitAtEnd       time.Duration // The client had waited this long for its next reply by then.
+	routesAtTimeout *route.Map    // The oldest call used it; nil unless mayHaveTimedOut.
+	isStopped       bool          // No further request is sent.
 
-	abandonedWait   time.Duration // spent on calls that were abandoned since the end
-	lastAbandonedAt int64         // loop time of the latest of them
+	abandonedWait   time.Duration // Calls abandoned since endedAt have waited this long in all.
+	lastAbandonedAt int64
 }
 
 // mayHaveTimedOut reports whether the client may have given up on its commands.

@@ -18,19 +18,25 @@ import (
 // replyQueue.
 
 // command is the command that a connection is serving. It and its words are valid only until serve
-// returns.
+// returns, and a postponed command is built anew. Each step of serve fills in some fields.
 type command struct {
-	*redis.Command // nil if it is unknown
+	*redis.Command // Command is nil if the command is unknown.
 	handler        *handler
 	words          [][]byte
-	raw            []byte // as the client sent it; nil once words were replaced
+	// raw is the command as the client sent it. Code that replaces words must set it to nil.
+	raw []byte
 
-	inTransaction   bool // it becomes part of a transaction
-	usesGeoIndex    bool // it concerns the index of a table of points
-	isWrite         bool
-	mayBlock        bool
-	joinsWriteQueue bool // it goes to the connection's writeQueue
-	placement       redis.Placement
+	// inTransaction is set by lookUp if the command is queued for EXEC instead of being executed.
+	inTransaction bool
+	// usesGeoIndex is set by lookUp if the command reads or changes the index of a geo table.
+	usesGeoIndex bool
+	// isWrite and mayBlock are set by authorize, because they may depend on the arguments.
+	isWrite  bool
+	mayBlock bool
+	// joinsWriteQueue is set by routeSpread for a write that waits in Conn.writeQueue.
+	joinsWriteQueue bool
+	// placement is set by route, unless the port or the geoExecutor executes the command.
+	placement redis.Placement
 }
 
 // encoded returns the command as an array.

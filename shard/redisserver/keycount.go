@@ -79,9 +79,10 @@ const (
 
 // keyCount is the progress of counting a table's keys.
 type keyCount struct {
-	app        int32
-	serving    []int32
-	counts     []int // by partition: the latest complete count, or the current one if that is higher
+	app     int32
+	serving []int32
+	// by partition: the latest complete count, or the current one if that is higher
+	counts     []int
 	partition  int32 // the partition being scanned
 	position   []byte
 	partial    int   // keys of partition before position

@@ -5,7 +5,9 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// couldOvertake reports whether a command has to wait for calls in flight.
+// couldOvertake reports whether a command must be postponed to keep its order with the active
+// calls. It changes no state, and ignores queued writes and calls across hash keys; for those,
+// startConditionOf decides.
 func (c *Conn) couldOvertake(cmd *command) bool {
 	// A value that is read before WATCH takes effect may change unnoticed, and a read or WATCH in
 	// flight must not see a later write.
@@ -32,11 +34,12 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 // redis.Announces) waits for the connection's earlier writes under other hash keys, unless those
 // are pushes too.
 
-// latestWrites holds a connection's latest write that is not a push, and the latest one with
-// another hash. In the spread layout pushes count too.
+// latestWrites holds a connection's latest write that is not a push (0), and the latest one with
+// another hash (1). Replies leave in order, so the two tell whether a write outside any given hash
+// is unanswered. In the spread layout, pushes count too.
 type latestWrites [2]struct {
 	hash     uint64
-	replyEnd uint64 // the number of its reply, plus 1
+	replyEnd uint64 // replyEnd is the number of the write's reply plus 1, or 0 without a write.
 }
 
 // add records a write with the partition hash of its keys.

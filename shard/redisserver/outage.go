@@ -12,11 +12,11 @@ import (
 // attempt, and none at a partition that has just failed. Otherwise a pipeline would take the time
 // limit once for each window of commands.
 type outage struct {
-	inputOverdueUntil int64 // the commands in the input are overdue before this time
+	inputOverdueUntil int64 // The commands in the input are overdue before this loop time.
 	failures          map[tablePartition]partitionFailure
 
-	startedCalls  uint64 // started so far
-	lastOverdue   uint64
+	startedCalls  uint64 // startedCalls is the latest Call.startNumber.
+	lastOverdue   uint64 // The calls up to this startNumber are overdue.
 	lastFailureAt int64
 }
 

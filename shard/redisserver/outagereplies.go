@@ -52,14 +52,14 @@ func hasUnknownOutcome(reply []byte, stepwise bool) bool {
 // redis-py and go-redis send all of them again after unavailableReply, including the executed
 // writes.
 type pipeline struct {
-	pendingWrites    int  // unanswered ones
-	hasExecutedWrite bool // a write has been executed, or may have been
-	hasMoreInput     bool // more commands are in the input
-	waitExpired      bool // maxPipelineWait has passed
-	redirectsBySlot  bool // the table redirects its clients by slot
+	pendingWrites    int
+	hasExecutedWrite bool // A write has been executed, or may have been.
+	hasMoreInput     bool // The input holds more commands, or the beginning of one.
+	waitExpired      bool // A timeout reply has waited for maxPipelineWait.
+	redirectsBySlot  bool // The clients are cluster clients, and need clusterDownReply.
 
-	burstBytes        int   // bytes of commands since the input last ended
-	nextBurstDeadline int64 // input before this time may be the next piece
+	burstBytes        int   // burstBytes counts the bytes served since the input was last empty.
+	nextBurstDeadline int64 // Input before this loop time may continue the pipeline.
 }
 
 // redis-py sends a pipeline in bursts of about 6 kB that end with a command. A burst may be

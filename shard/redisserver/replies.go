@@ -18,44 +18,63 @@ var (
 	queuedReply = []byte("+QUEUED\r\n")
 )
 
-// replyQueue sends the replies of a connection in command order, however they arrive. Replies are
-// numbered from 0, apart from those that are sent at once.
+// replyQueue sends the replies of a connection in command order, whatever their order of arrival.
+// Entries are numbered consecutively from 0, so an entry has been sent if its number is below
+// headNumber. A reply that is complete while the queue is empty is sent at once, without an entry.
 type replyQueue struct {
-	host       Host
-	stats      *statsRecorder
-	pending    []pendingReply // the unsent replies, starting at next
+	host  Host
+	stats *statsRecorder
+	// pending[head:] holds the unsent replies. headNumber is the number of pending[head], or of the
+	// next entry if there is none. add and flush move the entries, which invalidates pointers.
+	pending    []pendingReply
 	head       int
-	headNumber uint64 // number of pending[next]
-	textBuffer []byte // buffer for the texts of pending replies
-	bulkBuffer []byte // buffer for encoding such a reply
+	headNumber uint64
+	// textBuffer stores the short texts of pending replies, and is reused once the queue is empty.
+	textBuffer []byte
+	bulkBuffer []byte // encodeString uses it as scratch space.
 
-	// These describe the command that is being started.
+	// serve sets these three fields while it starts a command, and add copies them to its entry.
 	currentEffect                        effect
 	currentIsMuted, currentMayDeliverJob bool
 
-	pipeline    pipeline
-	isTruncated bool // the connection closes in place of the reply truncatedAt
+	pipeline pipeline
+	// isTruncated is set when the reply with the number truncatedAt has an unknown outcome. The
+	// connection closes in its place, and no later reply is sent.
+	isTruncated bool
 	truncatedAt uint64
 }
 
-// pendingReply is a pending reply.
+// pendingReply is an entry of a replyQueue: a reply, or a Pub/Sub message behind one. It is
+// complete when missingParts is 0.
 type pendingReply struct {
-	text         []byte
-	largeValues  map[int][]byte // by part, the large strings whose header is in text or parts
-	missingParts int            // calls still outstanding
-	isWrite      bool
-	isStepwise   bool // see stepwiseEffect
-	split        redis.Split
-	parts        [][]byte
-	bytes        int // of text and parts, as reported to Host.Queued
+	// text is the encoded reply, or only its header if parts or a large value follow. It is empty
+	// if the reply is muted or went straight to the output.
+	text []byte
+	// largeValues holds, by part, the uncopied large strings whose headers are in text or parts.
+	largeValues  map[int][]byte
+	missingParts int
+	// isWrite is true if the command counts in pipeline.pendingWrites until the entry is complete.
+	isWrite bool
+	// isStepwise is true for a write of several requests, whose outcome is unknown after a timeout.
+	isStepwise bool
+	// split says how the replies in parts are merged. With redis.Whole, parts is nil.
+	split redis.Split
+	parts [][]byte
+	// bytes is the memory that the entry has reported to Host.Queued.
+	bytes int
 
-	isMuted         bool // see replyMode
-	mayDeliverJob   bool // see trackingState.delayForInvalidations
-	isCrossTagWrite bool // see markCrossTagWrite
+	// isMuted is true if CLIENT REPLY drops the reply. The entry still orders later commands.
+	isMuted bool
+	// mayDeliverJob and isCrossTagWrite may delay the reply to a tracking client until its
+	// invalidations have arrived. delayForInvalidations clears both, so that it waits only once.
+	mayDeliverJob   bool
+	isCrossTagWrite bool
 
-	hasFailedPart bool // a part is an error
-	isStreaming   bool // its beginning has been sent
-	streamedParts int  // parts that have been sent
+	hasFailedPart bool
+	// isStreaming is set when the array header has been sent before all parts have arrived, which
+	// happens only at the head of the queue. streamedParts counts the parts sent since.
+	isStreaming   bool
+	streamedParts int
 }
 
 func (q *replyQueue) size() int     { return len(q.pending) - q.head }

@@ -13,19 +13,19 @@ import (
 // does not hold the event loop. Large parts are limited to about maxSplitWindowBytes instead.
 const maxSplitWindow, maxSplitWindowBytes = 1000, largebuf.Above
 
-// splitCommand is a command that is executed key by key.
+// splitCommand is a multi-key command that is executed as one call, or part, for each key.
 type splitCommand struct {
 	scope
 	conn        *Conn
 	cmd         *redis.Command
 	words       [][]byte
-	replyNumber uint64 // of its reply
+	replyNumber uint64
 
-	// These are used if it has more parts than its window. Later commands then wait for the last
-	// part to start.
+	// The remaining fields are used only if the command has more parts than windowSize, the limit
+	// of its unanswered parts. It then runs exclusively until the last part has started.
 	windowSize                  int
 	startedParts, answeredParts int
-	hasFailedPart               bool // a part has failed, so no further one starts
+	hasFailedPart               bool // No further part is sent once it is set.
 	fillScheduled               bool
 }
 

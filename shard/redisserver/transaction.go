@@ -13,36 +13,46 @@ import (
 	"pegasus/shard/internal/network/routes"
 )
 
-// transaction holds the commands queued since MULTI. Those with keys go to one primary as one
-// request, and the port answers the others when that reply arrives.
+// transaction holds the commands that a connection has queued since MULTI, until EXEC, DISCARD or
+// RESET. The data commands go to one primary as one request. The port runs the local commands when
+// that reply arrives, and only if the transaction has committed.
 type transaction struct {
-	commands          chunkedBuffer // for the primary
-	commandCount      int
-	hashKey           []byte          // hash key of all keys; nil: no key yet
-	tags              tagSet          // replaces hash in the spread layout
-	layout            keystore.Layout // of hash
-	hasWrite          bool
-	hasPush           bool // see redis.Announces
-	hasPop            bool // see redis.Consumes
-	hasFlush          bool
-	isAborted         bool // a command was refused, so EXEC aborts
-	selectsOtherTable bool // its latest SELECT names another table
+	// commands holds the encoded commands for the primary, and commandCount is their number.
+	commands     chunkedBuffer
+	commandCount int
+	// hashKey is the hash key that all keys share, or nil before the first key. In the spread
+	// layout, tags collects the hash keys instead. Both are valid only for layout.
+	hashKey  []byte
+	tags     tagSet
+	layout   keystore.Layout
+	hasWrite bool
+	hasPush  bool // A command has the flag redis.Announces.
+	hasPop   bool // A command has the flag redis.Consumes or redis.Blocking.
+	hasFlush bool
+	// isAborted makes EXEC fail. It is set when a command is refused, or when the keys no longer
+	// share a hash key after a change of the layout.
+	isAborted bool
+	// selectsOtherTable is true if the latest queued SELECT names another table. Commands that need
+	// a table are then refused.
+	selectsOtherTable bool
 	scripts           scriptUse
 
 	localCommands []localCommand
-	localBytes    int // bytes of the commands and replies in local
-	maxBytes      int // limit of held and commands together
+	// localBytes estimates the memory of localCommands. maxBytes limits it together with commands.
+	localBytes int
+	maxBytes   int
 
-	memory *membudget.Claim // of the connection
+	memory *membudget.Claim // memory points to Conn.txMemory.
 }
 
 // localCommand is a command of a transaction that the port answers.
 type localCommand struct {
-	position int // number of the primary's commands before it
+	position int // position is the number of the primary's commands before this one.
 	respond  func(*resp.Writer)
 }
 
-// watchedKey is a watched key with the digest of its contents.
+// watchedKey is a key that WATCH has named. digest summarizes its contents at that time. It is nil
+// until the primary replies, and after an error, so that EXEC finds the key changed.
 type watchedKey struct {
 	name, digest []byte
 	table        *routes.Table

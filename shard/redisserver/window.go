@@ -6,14 +6,15 @@ import "time"
 // the connection's input and not in the queues of the primaries. Commands differ in cost by a
 // factor of a million, so the limit follows the time that replies take. Times are the loop's.
 type window struct {
-	limit          int
-	inFlight       int // in flight
-	argBytes       int // of their arguments
-	meanReplyBytes int // moving average of the replies' bytes
+	limit          int // Calls wait while inFlight has reached it.
+	inFlight       int
+	argBytes       int // argBytes is the total size of the arguments in flight.
+	meanReplyBytes int // meanReplyBytes is a moving average.
 	writesByBucket [hashBuckets]uint16
 
-	busyPause    time.Duration // the latest one; 0 after a result
-	backoffUntil int64
+	// busyPause is the latest pause after a refusal as busy, or 0 after a result.
+	busyPause    time.Duration
+	backoffUntil int64 // Until then, a write waits for the other writes of its bucket.
 }
 
 const (

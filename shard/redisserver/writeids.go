@@ -22,12 +22,15 @@ const (
 	maxIDAge = 2
 )
 
-// WriteIDs issues the write IDs of a loop. Its connections share them, so that a short connection
-// leaves no record on the replicas. The zero value is ready for use.
+// WriteIDs issues the write IDs of a loop, and only that loop may use it. Its connections share the
+// IDs, so that a short connection leaves no record on the replicas. Every ID must be released, or
+// it holds back the acknowledgements of its whole stream. The zero value is ready for use.
 type WriteIDs struct {
-	streams       map[proto.GPID]*route.Stream
-	clockReadAt   int64 // loop time at which issued was read
-	clusterMicros int64 // cluster time in microseconds
+	// streams has the sequence of IDs for each partition. All are replaced at maxStreams.
+	streams map[proto.GPID]*route.Stream
+	// clusterMicros caches the cluster time, in microseconds, as read at the loop time clockReadAt.
+	clockReadAt   int64
+	clusterMicros int64
 	routeChecker  routeChecker
 }
 
@@ -43,12 +46,13 @@ func (w *WriteIDs) stream(g proto.GPID) *route.Stream {
 	return s
 }
 
-// retryState is the history of a request's attempts, with its ID if it is a write.
+// retryState is the history of a request's attempts, with its ID if it is a write. The zero value
+// is a request without an attempt or an ID.
 type retryState struct {
 	route.Attempts
 	link     route.Link
-	app      int32 // the table of the ID
-	issuedAt int64 // loop time of its issue
+	app      int32 // app is the table for which the ID was issued.
+	issuedAt int64 // issuedAt is the loop time at which the ID was issued.
 }
 
 // hasHadID reports whether the write has had an ID.
@@ -146,9 +150,12 @@ const maxLinearSearch = 16
 
 // writeIndex saves a long pipeline a search of about one step per partition for each write.
 type writeIndex struct {
-	routeMap          *route.Map // nil: the index has to be rebuilt
-	endSeq            int32      // the calls before this place are indexed
-	latestByPartition []int32    // by partition, a place after which no indexed write belongs to it
+	// routeMap is the routing table for which the index was built. nil forces a rebuild.
+	routeMap *route.Map
+	// endSeq is the firstSeq of the first call that is not indexed.
+	endSeq int32
+	// latestByPartition holds, by partition, a firstSeq after which no indexed write belongs to it.
+	latestByPartition []int32
 }
 
 // predecessorSearchStart returns the index in active at which the search for a predecessor begins.

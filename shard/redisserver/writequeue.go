@@ -20,23 +20,24 @@ const (
 	maxQueuedBytes  = 256 << 10
 )
 
-// writeQueue holds the writes that wait for all earlier commands of their connection.
+// writeQueue holds the writes that wait for all earlier commands of their connection, in command
+// order. Each has its reply reserved, and counts in callList.crossTagUses until it is answered.
 type writeQueue struct {
 	writes []queuedWrite
-	bytes  int
-	// unbatched is the number of first writes that are sent one by one.
-	unbatched     int
-	batchIsActive bool // the writes before those in list are in flight
+	bytes  int // bytes is the total size of the texts in writes.
+	// unbatched is the number of leading writes that are sent one by one, after their batch failed.
+	unbatched int
+	// batchIsActive is true while the call of a batch is active. No other batch starts meanwhile.
+	batchIsActive bool
 }
 
 type queuedWrite struct {
 	scope
 	replyNumber  uint64
 	text         []byte
-	firstHashKey []byte   // see tagSet
-	hashes       []uint64 // counted in callList.crossTagUses
-	// isCrossTag says that it has several hash keys by itself.
-	isCrossTag bool
+	firstHashKey []byte // firstHashKey is the hash key of hashes[0].
+	hashes       []uint64
+	isCrossTag   bool // The write has several hash keys by itself.
 }
 
 // accepts reports whether a write can be queued. One with a handler needs more than its reply.
