@@ -39,8 +39,8 @@ func blockPop(queue string) func(*Conn, *command) verdict {
 			b.firstAttempt = all
 		}
 		b.attemptFor = func(key []byte) [][]byte { return [][]byte{all[1], key} }
-		b.convertResult = func(key, text []byte, waited bool) ([]byte, bool) {
-			if foundNothing(text, waited) {
+		b.convertResult = func(key, text []byte, wasWaiting bool) ([]byte, bool) {
+			if foundNothing(text, wasWaiting) {
 				return nil, false
 			}
 			return redis.WithKey(key, text), false
@@ -63,8 +63,8 @@ func blockMultiPop(queue string) func(*Conn, *command) verdict {
 		options := all[2+cmd.placement.Keys:]
 		b.keys, b.firstAttempt = all[2:2+cmd.placement.Keys], all
 		b.attemptFor = func(key []byte) [][]byte { return append([][]byte{all[0], []byte("1"), key}, options...) }
-		b.convertResult = func(_, text []byte, waited bool) ([]byte, bool) {
-			if foundNothing(text, waited) {
+		b.convertResult = func(_, text []byte, wasWaiting bool) ([]byte, bool) {
+			if foundNothing(text, wasWaiting) {
 				return nil, false
 			}
 			return text, false
@@ -83,8 +83,8 @@ func newBlockingSpec(cmd *command, queue string) (b blockingSpec, attempt [][]by
 
 // foundNothing reports whether a pop has to go on waiting. A key that gets another type while the
 // command waits counts as empty.
-func foundNothing(text []byte, waited bool) bool {
-	return redis.Empty(text) || waited && bytes.HasPrefix(text, []byte("-WRONGTYPE"))
+func foundNothing(text []byte, wasWaiting bool) bool {
+	return redis.Empty(text) || wasWaiting && bytes.HasPrefix(text, []byte("-WRONGTYPE"))
 }
 
 func replyUnlessEmpty(_, text []byte, _ bool) (reply []byte, again bool) {

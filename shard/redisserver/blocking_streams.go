@@ -12,7 +12,7 @@ func readStreams(c *Conn, cmd *command) verdict {
 	if !cmd.mayBlock {
 		return forward(c, cmd)
 	}
-	words, grouped := cloneWords(cmd.words), cmd.isWrite
+	words, isGroupRead := cloneWords(cmd.words), cmd.isWrite
 	millis, keys, _ := redis.StreamWait(words)
 	b := blockingSpec{
 		timeout: time.Duration(min(millis, math.MaxInt64/2/int64(time.Millisecond))) * time.Millisecond,
@@ -21,15 +21,15 @@ func readStreams(c *Conn, cmd *command) verdict {
 		firstAttempt: redis.StreamPin(words),
 		attemptFor:   func([]byte) [][]byte { return words },
 	}
-	if grouped {
+	if isGroupRead {
 		b.queueName = "group " + string(redis.StreamGroup(words))
 	}
-	b.convertResult = func(key, text []byte, waited bool) ([]byte, bool) {
-		if key != nil && !grouped && foundNothing(text, waited) {
+	b.convertResult = func(key, text []byte, wasWaiting bool) ([]byte, bool) {
+		if key != nil && !isGroupRead && foundNothing(text, wasWaiting) {
 			return nil, false // unlike XREADGROUP, XREAD outlasts a change of the key's type
 		}
 		if key != nil {
-			return replyUnlessEmpty(key, text, waited)
+			return replyUnlessEmpty(key, text, wasWaiting)
 		}
 		if words = redis.StreamPinned(words, text); words == nil {
 			return text, false

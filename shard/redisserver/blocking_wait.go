@@ -407,8 +407,8 @@ func (b *blockedCommand) handleAttemptReply(r *proto.Reply) {
 		b.reply = errorText(proto.ErrLocalAppFailure)
 		return
 	}
-	tried, all := &b.keyWaits[b.attemptKeyIndex], b.attemptCoversAllKeys || b.firstAttempt != nil
-	key := tried.key
+	attempted, all := &b.keyWaits[b.attemptKeyIndex], b.attemptCoversAllKeys || b.firstAttempt != nil
+	key := attempted.key
 	if b.firstAttempt != nil {
 		key, b.firstAttempt = nil, nil
 	}
@@ -417,7 +417,7 @@ func (b *blockedCommand) handleAttemptReply(r *proto.Reply) {
 	case reply != nil:
 		b.reply = bytes.Clone(reply)
 		if !all && b.queueName != "" && reply[0] != '-' {
-			tried.mayBeQueued = false // the write has removed it
+			attempted.mayBeQueued = false // the write has removed it
 		}
 	case again:
 	case all && !b.allKeysWereEmpty:
@@ -425,7 +425,7 @@ func (b *blockedCommand) handleAttemptReply(r *proto.Reply) {
 			b.keyWaits[i].needsAttempt = false
 		}
 	default: // a key that became ready meanwhile needs a later attempt
-		tried.needsAttempt, tried.wasTried = false, true
+		attempted.needsAttempt, attempted.wasTried = false, true
 		b.changedKeys = append(b.changedKeys, b.attemptKeyIndex)
 	}
 }

@@ -267,11 +267,11 @@ func (c *Conn) closeAfterReplies(why error) {
 }
 
 // replyWith answers a command at once.
-func (c *Conn) replyWith(with func(*resp.Writer)) {
+func (c *Conn) replyWith(write func(*resp.Writer)) {
 	w := &c.writer
 	before := c.replies.buffer()
 	*w = c.newReply(before)
-	with(w)
+	write(w)
 	if w.Refused() {
 		w.B = before // the output must not keep the buffer that has grown
 	}

@@ -148,11 +148,11 @@ func auth(c *Conn, cmd *command) verdict {
 
 // login verifies a password and replies with the result of welcome. The connection processes no
 // other command meanwhile.
-func (c *Conn) login(user, password string, welcome func() []byte) {
+func (c *Conn) login(user, password string, onSuccess func() []byte) {
 	reply := c.replyLater()
 	c.host.Login(user, password, func(refused error) {
 		if refused == nil {
-			reply(welcome())
+			reply(onSuccess())
 			return
 		}
 		var w resp.Writer

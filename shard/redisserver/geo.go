@@ -95,12 +95,12 @@ func (p *geoExecutor) distance(_ *redis.Command, words [][]byte) verdict {
 		if err != nil {
 			return err
 		}
-		a, ok := t.Position(values[0])
-		b, too := t.Position(values[1])
+		a, hasA := t.Position(values[0])
+		b, hasB := t.Position(values[1])
 		switch {
 		case values[0] == nil || values[1] == nil:
 			w.Null()
-		case !ok || !too:
+		case !hasA || !hasB:
 			return geoindex.ErrNoCoordinates
 		default:
 			redis.OfPoints.AppendDistance(w, geoindex.Earth.Distance(a, b)/metres)

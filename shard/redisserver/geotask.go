@@ -36,8 +36,8 @@ var errConnClosed = errors.New("the connection is closed")
 // reply. No reply may be pending, and the connection processes no other command meanwhile.
 func (p *geoExecutor) runTasks(n int, deadline int64, work func(*geoindex.Tables), reply func() []byte) {
 	c := p.conn
-	answer := c.replyLater()
-	p.sendReply = func() { answer(reply()) }
+	sendReply := c.replyLater()
+	p.sendReply = func() { sendReply(reply()) }
 	for range n {
 		t := &geoTask{conn: c, deadline: deadline}
 		t.next, t.stop = iter.Pull(func(yield func([]geoindex.Request) bool) {

@@ -20,9 +20,9 @@ func getString(c *Conn, cmd *command) verdict {
 func (c *Conn) startGet(in *scope, number uint64, part int, hash, name []byte) {
 	h := proto.KeyHash(hash)
 	if c.calls.hasActiveWrite(h) || c.tracking.tracksReads(in) {
-		req, turn := getAsCommand(c.replies.at(number), name)
+		req, convert := getAsCommand(c.replies.at(number), name)
 		call := c.prepareCall(in, number, part, false, hash, &req)
-		call.convertReply = turn
+		call.convertReply = convert
 		c.calls.start(call)
 		return
 	}
@@ -46,8 +46,8 @@ func (c *Conn) handleGetResult(call *Call, m *proto.ReadResponse) bool {
 	case m.Error == proto.StorageNotFound, m.Error == proto.StorageTryAgain:
 		// The key may have another type; for the second status see keystore.Uncertain.
 		hash, name := redis.StringArg(call.Args)
-		req, turn := getAsCommand(a, name)
-		call.Code, call.Args, call.convertReply = proto.CodeRedisRead, c.encodeRequest(&call.scope, nil, hash, &req), turn
+		req, convert := getAsCommand(a, name)
+		call.Code, call.Args, call.convertReply = proto.CodeRedisRead, c.encodeRequest(&call.scope, nil, hash, &req), convert
 		c.calls.sendSoon(call)
 	default:
 		return false

@@ -182,7 +182,7 @@ func info(c *Conn, cmd *command) verdict {
 		return postpone
 	}
 	r := &infoRequest{words: cloneWords(cmd.words), missingResults: 2}
-	begin := func() (counted func(keys []int)) {
+	begin := func() (setKeyCounts func(keys []int)) {
 		r.inquiry = c.newInquiry(c.seesAllServers())
 		r.collectStats()
 		return func(keys []int) {
@@ -206,8 +206,8 @@ type infoRequest struct {
 }
 
 func (r *infoRequest) collectStats() {
-	counted := []string{"Clients", "Stats", "Commandstats", "Errorstats"}
-	if !slices.ContainsFunc(counted, func(section string) bool { return selectsSection(r.words, section) }) {
+	statsSections := []string{"Clients", "Stats", "Commandstats", "Errorstats"}
+	if !slices.ContainsFunc(statsSections, func(section string) bool { return selectsSection(r.words, section) }) {
 		r.finishCollection()
 		return
 	}

@@ -18,9 +18,9 @@ import (
 	"pegasus/shard/redisserver"
 )
 
-// TestAnyInput sends a real server oversized and malformed input. That ends at most one connection:
-// another continues and finds its key unchanged.
-func TestAnyInput(t *testing.T) {
+// TestMalformedInputHarmsNoOtherConnection sends a real server oversized and malformed input. That
+// ends at most one connection: another continues and finds its key unchanged.
+func TestMalformedInputHarmsNoOtherConnection(t *testing.T) {
 	var tables []onebox.Table
 	for _, name := range []string{"temp", "kept", "places", "places_geo"} {
 		tables = append(tables, onebox.Table{Name: name, Partitions: 2, Replicas: 1})

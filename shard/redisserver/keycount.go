@@ -334,11 +334,11 @@ func (r *countRun) end() {
 
 // mean returns the mean count, which is the estimate for the partitions that have none yet.
 func (k *keyCount) mean() int {
-	sum, counted := 0, 0
+	sum, partitions := 0, 0
 	for _, n := range k.counts {
 		if n != notCounted {
-			sum, counted = sum+n, counted+1
+			sum, partitions = sum+n, partitions+1
 		}
 	}
-	return sum / max(counted, 1)
+	return sum / max(partitions, 1)
 }

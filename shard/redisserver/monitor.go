@@ -147,14 +147,14 @@ func (m *monitor) after(d time.Duration, fn func()) {
 	})
 }
 
-// poll asks the loops for their commands, and schedules the next poll. It calls answered, unless it
-// is nil, before it shows the commands.
-func (m *monitor) poll(answered func()) {
+// poll asks the loops for their commands, and schedules the next poll. It calls onReports, unless
+// it is nil, before it shows the commands.
+func (m *monitor) poll(onReports func()) {
 	c := m.conn
 	w := &inspect.Watch{Monitor: m.id, All: m.readable == nil, Tables: m.readableTables(), User: m.user, Received: m.received}
 	c.host.Inquire(&inspect.Query{Watch: w}, m.clusterWide, func(reports []inspect.Report) {
-		if answered != nil {
-			answered()
+		if onReports != nil {
+			onReports()
 		}
 		switch {
 		case m.hasEnded():

@@ -114,7 +114,7 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 	if !s.Fits(kind, names) {
 		return "ERR a connection may have 64 MiB of subscriptions, among them 10000 patterns of at most 1 KiB"
 	}
-	answer := func(failure []byte, reply func([]byte)) {
+	onChecked := func(failure []byte, reply func([]byte)) {
 		// Each message is checked as well, so subscribing need not fail with the partition.
 		if bytes.HasPrefix(failure, []byte("-NO")) { // NOPERM or NOAUTH
 			reply(failure)
@@ -134,9 +134,9 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 		c.announceMissedSwitch()
 	}
 	if c.onSentinelPort || c.server.Sentinel.coversSubscription(kind, names) {
-		answer(nil, c.replyLater())
+		onChecked(nil, c.replyLater())
 	} else {
-		c.withReadPermission(answer)
+		c.withReadPermission(onChecked)
 	}
 	return proceed
 }
@@ -244,20 +244,20 @@ func checkChannel(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// withReadPermission calls answer with nil if the client may read its table, and otherwise with an
-// error reply. Only the table's replicas can decide that. answer must call reply once, at any time;
-// the connection processes no other command until then.
-func (c *Conn) withReadPermission(answer func(failure []byte, reply func([]byte))) {
+// withReadPermission calls onChecked with nil if the client may read its table, and otherwise with
+// an error reply. Only the table's replicas can decide that. onChecked must call reply once, at any
+// time; the connection processes no other command until then.
+func (c *Conn) withReadPermission(onChecked func(failure []byte, reply func([]byte))) {
 	reply := c.replyLater()
 	if !c.host.(pubSubHost).Restricted() {
-		answer(nil, reply)
+		onChecked(nil, reply)
 		return
 	}
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.NotifyFlags))}
 	call := c.prepareCall(&c.db.scope, 0, 0, false, c.db.layout.HashKey(nil), &req)
 	call.onResult = func(_, failure []byte) {
 		if !c.closed {
-			answer(failure, reply)
+			onChecked(failure, reply)
 		}
 	}
 	c.calls.start(call)

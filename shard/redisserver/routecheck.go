@@ -56,15 +56,15 @@ func (l *callList) enableRouteChecks() {
 
 // primaryWasReplaced reports whether a partition has another primary than in the map by which a
 // request was sent. It triggers a refresh of the route if the request has long been unanswered.
-func (p tablePartition) primaryWasReplaced(seen *route.Map, age time.Duration) bool {
+func (p tablePartition) primaryWasReplaced(sentWith *route.Map, age time.Duration) bool {
 	if age < routeCheckInterval {
 		return false
 	}
 	m := p.table.View().Map
-	if m == nil || m.App != seen.App || int(p.index) >= len(m.Entries) {
+	if m == nil || m.App != sentWith.App || int(p.index) >= len(m.Entries) {
 		return false
 	}
-	if primary := m.Entries[p.index].Primary; primary != "" && primary != seen.Entries[p.index].Primary {
+	if primary := m.Entries[p.index].Primary; primary != "" && primary != sentWith.Entries[p.index].Primary {
 		return true
 	}
 	if age >= route.SuspectAfter {

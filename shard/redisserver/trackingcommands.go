@@ -99,15 +99,15 @@ func trackingCommand(c *Conn, words [][]byte, w *resp.Writer) (started bool) {
 	return started
 }
 
-func setCaching(t *trackingState, answer string) (problem string) {
+func setCaching(t *trackingState, value string) (problem string) {
 	switch {
 	case !t.isOn():
 		return "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
-	case answer == "yes" && !t.optIn:
+	case value == "yes" && !t.optIn:
 		return "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
-	case answer == "no" && !t.optOut:
+	case value == "no" && !t.optOut:
 		return "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
-	case answer != "yes" && answer != "no":
+	case value != "yes" && value != "no":
 		return "ERR syntax error"
 	}
 	t.cachingRequested = true

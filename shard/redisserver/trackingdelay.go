@@ -29,9 +29,9 @@ func (t *trackingState) delayForInvalidations(number uint64, text []byte) bool {
 		return false
 	}
 	a := c.replies.at(number)
-	delivers, crossed := a.mayDeliverJob && text[0] != '-' && !redis.Empty(text), a.isCrossTagWrite
+	deliversJob, isCrossTagWrite := a.mayDeliverJob && text[0] != '-' && !redis.Empty(text), a.isCrossTagWrite
 	a.mayDeliverJob, a.isCrossTagWrite = false, false
-	if !delivers && !crossed || !t.client.Relies() {
+	if !deliversJob && !isCrossTagWrite || !t.client.Relies() {
 		return false
 	}
 	if !c.server.hasVersion(clusterversion.InvalidationBarriers) {
@@ -44,7 +44,7 @@ func (t *trackingState) delayForInvalidations(number uint64, text []byte) bool {
 			return
 		}
 		c.host.Queued(-len(text))
-		if delivers { // a tracked read whose reply comes later needs the invalidations after it too
+		if deliversJob { // a tracked read whose reply comes later needs the invalidations after it too
 			text = append(t.ownQueue.encodePending(t.readsEnd > number), text...)
 		}
 		c.fillReply(number, 0, text)
