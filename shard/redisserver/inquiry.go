@@ -97,13 +97,12 @@ func (in *inquiry) applyChange(q *inspect.Query, expected []byte, applied func([
 	if c.closed {
 		return
 	}
-	size := localCommandBytes + wordBytes*(len(q.Kill)+len(q.ResetSlowLog)+len(q.ResetLatency))
-	if v := t.makeRoom(size); v != proceed {
+	size := wordBytes * (len(q.Kill) + len(q.ResetSlowLog) + len(q.ResetLatency))
+	if v := t.reserveLocal(size); v != proceed {
 		t.isAborted = true
 		in.sendReply([]byte("-" + v + "\r\n"))
 		return
 	}
-	t.localBytes += size
 	in.sendReply(t.addLocal(func(w *resp.Writer) {
 		w.B = append(w.B, expected...)
 		c.host.After(0, func() { in.ask(q, func(reports []inspect.Report) { applied(reports) }) })

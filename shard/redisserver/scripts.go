@@ -260,6 +260,9 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 	case sub == "flush" && (len(args) > 1 || len(args) == 1 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[0])))):
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	case sub == "flush" && cmd.inTransaction:
+		if v := c.transaction.reserveLocal(scriptFinderBytes); v != proceed {
+			return v
+		}
 		in := c.db.scope // a SELECT may follow in the transaction
 		finder := &scriptFinder{conn: c, cache: c.scripts.cache, scope: &in}
 		c.replyEncoded(c.transaction.addLocal(finder.flushAfterExec))

@@ -69,6 +69,7 @@ const (
 // Estimated bytes besides the names and arguments.
 const (
 	localCommandBytes = 128
+	scriptFinderBytes = 256
 	wordBytes         = 24
 	watchedKeyBytes   = 256
 )
@@ -145,20 +146,29 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 
 // queueLocal adds a command that handler.respond answers.
 func queueLocal(c *Conn, cmd *command) verdict {
-	size := localCommandBytes
+	size := 0
 	for _, word := range cmd.words {
 		size += wordBytes + len(word)
 	}
-	if v := c.transaction.makeRoom(size); v != proceed {
+	if v := c.transaction.reserveLocal(size); v != proceed {
 		return v
 	}
-	c.transaction.localBytes += size
 	respond, words := cmd.handler.respond, cloneWords(cmd.words)
 	c.replyEncoded(c.transaction.addLocal(func(w *resp.Writer) { respond(c, words, w) }))
 	return proceed
 }
 
-// addLocal queues a function that writes the next reply of EXEC, and returns QUEUED.
+// reserveLocal accounts for a command of addLocal, whose arguments or reply take extraBytes.
+func (t *transaction) reserveLocal(extraBytes int) verdict {
+	v := t.makeRoom(localCommandBytes + extraBytes)
+	if v == proceed {
+		t.localBytes += localCommandBytes + extraBytes
+	}
+	return v
+}
+
+// addLocal queues a function that writes the next reply of EXEC, and returns QUEUED. It follows a
+// successful reserveLocal.
 func (t *transaction) addLocal(respond func(*resp.Writer)) []byte {
 	t.localCommands = append(t.localCommands, localCommand{t.commandCount, respond})
 	return queuedReply
@@ -170,11 +180,10 @@ func (t *transaction) deferReply(reply []byte) []byte {
 	if t == nil {
 		return reply
 	}
-	if v := t.makeRoom(localCommandBytes + len(reply)); v != proceed {
+	if v := t.reserveLocal(len(reply)); v != proceed {
 		t.isAborted = true
 		return []byte("-" + v + "\r\n")
 	}
-	t.localBytes += localCommandBytes + len(reply)
 	return t.addLocal(func(w *resp.Writer) { w.B = append(w.B, reply...) })
 }
 

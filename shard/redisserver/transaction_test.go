@@ -80,3 +80,12 @@ func TestTransactionChecksItsCommandsLikeSingleOnes(t *testing.T) {
 	h.conn.server.Indexes[proto.LayoutSingle] = "index"
 	h.expect([][2]string{{"select 0;select 1;multi;flushdb", "^-ERR a table of points"}})
 }
+
+func TestEveryQueuedCommandCountsAgainstTheSizeOfItsTransaction(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"set a 1", "ping", "script flush", "script exists x", "function flush", "slowlog reset"} {
+		h := newTableHost(t)
+		h.conn.server.MaxBytes = 1000
+		h.expect([][2]string{{"multi;" + strings.Repeat(line+";", 100) + line, "^-" + transactionTooLong}, {"exec", "^-EXECABORT"}})
+	}
+}
