@@ -27,7 +27,7 @@ func (p *geoExecutor) writeStrings(cmd *redis.Command, words [][]byte) verdict {
 			parts = append(parts, append([][]byte{words[0]}, part...))
 		}
 	}
-	a := pendingReply{split: cmd.Split, parts: make([][]byte, len(parts))}
+	a := pendingReply{isWrite: true, split: cmd.Split, parts: make([][]byte, len(parts))}
 	return p.writeAll(parts, func(t *geoindex.Tables, i int) (err error) {
 		_, a.parts[i], err = p.writeString(t, parts[i], cmd.Points)
 		return err
@@ -82,9 +82,10 @@ func (p *geoExecutor) add(_ *redis.Command, words [][]byte) verdict {
 }
 
 // writeAll calls write for each single-key command, in order for the same key. The first error
-// stops it and replaces the reply.
+// stops it and replaces the reply, which then says whether other keys have been written.
 func (p *geoExecutor) writeAll(commands [][][]byte, write func(t *geoindex.Tables, i int) error, reply func() []byte) verdict {
 	var failed error
+	anyExecuted := false
 	lanes := make([][]int, min(maxGeoWriters, max(len(commands), 1)))
 	for i, words := range commands {
 		if len(words[1]) > engine.MaxHashKeyLen {
@@ -99,13 +100,19 @@ func (p *geoExecutor) writeAll(commands [][][]byte, write func(t *geoindex.Table
 		for ; len(mine) > 0 && failed == nil; mine = mine[1:] {
 			if err := write(t, mine[0]); err != nil {
 				failed = err
+			} else {
+				anyExecuted = true
 			}
 		}
 	}, func() []byte {
-		if failed != nil {
-			return errorReply(failed)
+		if failed == nil {
+			return reply()
 		}
-		return reply()
+		failure := errorReply(failed)
+		if anyExecuted && !hasUnknownOutcome(failure, true) {
+			return partialFailureReply(failure)
+		}
+		return failure
 	})
 	return proceed
 }

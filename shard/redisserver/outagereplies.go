@@ -84,9 +84,14 @@ func (p *pipeline) restart(now int64) {
 	*p = pipeline{hasExecutedWrite: p.hasExecutedWrite && now < p.nextBurstDeadline, nextBurstDeadline: p.nextBurstDeadline}
 }
 
-// recordWriteReply records whether an answered write may have been executed.
+// recordWriteReply records the end of a write.
 func (p *pipeline) recordWriteReply(reply []byte) {
 	p.pendingWrites--
+	p.recordExecution(reply)
+}
+
+// recordExecution records whether an answered write, or a part of one, may have been executed.
+func (p *pipeline) recordExecution(reply []byte) {
 	if string(reply) != timedOutReply && string(reply) != overloadedReply && string(reply) != tryAgainReply {
 		p.hasExecutedWrite = true
 	}

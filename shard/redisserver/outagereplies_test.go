@@ -67,6 +67,7 @@ func TestOutageReplyDependsOnTheWritesOfThePipeline(t *testing.T) {
 		{refused, "scard D;multi;incr U;exec", []string{timedOutReply, "+OK", "+QUEUED", ":"}},
 		{refused, "del U {U}a;incr D", []string{":", timedOutReply}},
 		{refused, "del D U", []string{"-ERR the command was executed for some"}},
+		{refused, "client reply skip;del U D;incr D", []string{timedOutReply}},
 
 		{lost, "incr D", []string{hangUp}},
 		{silence, "incr U;incr D;incr U", []string{":", hangUp}},

@@ -134,8 +134,11 @@ func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 		return
 	}
 	if a.isMuted {
-		if a.missingParts--; a.isWrite && a.missingParts == 0 {
+		a.missingParts--
+		if a.isWrite && a.missingParts == 0 {
 			q.pipeline.recordWriteReply(text)
+		} else if a.isWrite { // the parts are not merged, so each one counts
+			q.pipeline.recordExecution(text)
 		}
 		q.stats.countReply(number, text)
 		return
@@ -376,10 +379,16 @@ func mergeErrors(a *pendingReply) []byte {
 			failure = p
 		}
 	}
+	if !a.isWrite || !executed {
+		return failure
+	}
+	return partialFailureReply(failure)
+}
+
+// partialFailureReply is the reply to a write that was executed for one key and failed for another.
+func partialFailureReply(failure []byte) []byte {
 	const partly = "-ERR the command was executed for some of its keys only: "
 	switch {
-	case !a.isWrite || !executed:
-		return failure
 	case string(failure) == overloadedReply:
 		return []byte(partly + "the server of another key is overloaded\r\n")
 	case string(failure) == tryAgainReply, string(failure) == timedOutReply:
