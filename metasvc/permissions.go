@@ -8,8 +8,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Needed is the permission that a remote command requires: Need without arguments, More with them.
-type Needed struct{ Need, More proto.Need }
+// Permissions holds the permission that a remote command requires without and with arguments.
+type Permissions struct{ NoArgs, WithArgs proto.Need }
 
 // NeedOf is like proto.Code.Need, but has cluster scope for requests that name no table.
 func NeedOf(code proto.Code) proto.Need {
@@ -21,10 +21,10 @@ func NeedOf(code proto.Code) proto.Need {
 }
 
 // NeedsOfCommands returns the permissions of the remote commands by name.
-func NeedsOfCommands() map[string]Needed {
-	out := map[string]Needed{}
+func NeedsOfCommands() map[string]Permissions {
+	out := map[string]Permissions{}
 	for name, c := range admincmd.ByName {
-		out[name] = Needed{c.Need.Bare, c.Need.More}
+		out[name] = Permissions{c.Need.Bare, c.Need.More}
 	}
 	return out
 }

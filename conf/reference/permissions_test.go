@@ -68,9 +68,9 @@ func TestPermissions(t *testing.T) {
 	for _, name := range sortedUnion(metas, replicas) {
 		meta, replica := "-", "-"
 		if n, ok := metas[name]; ok {
-			meta = permission(t, name, n.Need)
-			if n.More != n.Need {
-				meta += "; to change it, " + permission(t, name, n.More)
+			meta = permission(t, name, n.NoArgs)
+			if n.WithArgs != n.NoArgs {
+				meta += "; to change it, " + permission(t, name, n.WithArgs)
 			}
 		}
 		if c, ok := replicas[name]; ok {

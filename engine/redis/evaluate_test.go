@@ -313,7 +313,7 @@ func TestOddWords(t *testing.T) {
 		}
 		w := &b.work
 		Reads(req.AppendArgs(nil), nil, w, func([]byte) {})
-		w.Env, w.Store, w.Tier, w.Most = &b.env, b.store, engine.TierAll, 10_000
+		w.Env, w.Store, w.Tier, w.MaxRecords = &b.env, b.store, engine.TierAll, 10_000
 		w.Evaluate(req)
 		reply := string(w.Out.B)
 		if w.Err != nil || resp.Size(w.Out.B) != len(reply) || len(reply) == 0 {

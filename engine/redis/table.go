@@ -16,8 +16,8 @@ type Command struct {
 	ID int
 	// Arity is the number of words including the command name; a negative value is a minimum.
 	Arity int
-	// Most is the maximum number of words; 0: no limit.
-	Most int
+	// MaxWords is the maximum number of words; 0: no limit.
+	MaxWords int
 	// Plain selects the arity error of the Apache Pegasus Redis proxy, which omits the word
 	// "command".
 	Plain bool
@@ -268,7 +268,7 @@ func (c *Command) MovableKeys() bool { return c.Keys.Counted || c.locate != nil 
 
 // AcceptsArity reports whether the command accepts that number of words.
 func (c *Command) AcceptsArity(words int) bool {
-	return words == c.Arity || c.Arity < 0 && words >= -c.Arity && (c.Most == 0 || words <= c.Most)
+	return words == c.Arity || c.Arity < 0 && words >= -c.Arity && (c.MaxWords == 0 || words <= c.MaxWords)
 }
 
 // ArityError returns the error for a wrong number of arguments.

@@ -93,22 +93,24 @@ func (r *zrange) members(k keystore.Sorted) []keystore.Scored {
 	return k.AtRanks(from, to, r.reverse)
 }
 
-func zrangeOf(c *call) { c.ranged(zrange{count: -1}, c.words[1], 2, true, false) }
+func zrangeOf(c *call) { c.replyRange(zrange{count: -1}, c.words[1], 2, true, false) }
 
-func zrevrange(c *call)     { c.ranged(zrange{count: -1, reverse: true}, c.words[1], 2, false, false) }
-func zrangebyscore(c *call) { c.ranged(zrange{count: -1, by: byScore}, c.words[1], 2, false, false) }
-func zrangebylex(c *call)   { c.ranged(zrange{count: -1, by: byName}, c.words[1], 2, false, false) }
-func zrangestore(c *call)   { c.ranged(zrange{count: -1}, c.words[2], 3, true, true) }
+func zrevrange(c *call) { c.replyRange(zrange{count: -1, reverse: true}, c.words[1], 2, false, false) }
+func zrangebyscore(c *call) {
+	c.replyRange(zrange{count: -1, by: byScore}, c.words[1], 2, false, false)
+}
+func zrangebylex(c *call) { c.replyRange(zrange{count: -1, by: byName}, c.words[1], 2, false, false) }
+func zrangestore(c *call) { c.replyRange(zrange{count: -1}, c.words[2], 3, true, true) }
 func zrevrangebyscore(c *call) {
-	c.ranged(zrange{count: -1, by: byScore, reverse: true}, c.words[1], 2, false, false)
+	c.replyRange(zrange{count: -1, by: byScore, reverse: true}, c.words[1], 2, false, false)
 }
 func zrevrangebylex(c *call) {
-	c.ranged(zrange{count: -1, by: byName, reverse: true}, c.words[1], 2, false, false)
+	c.replyRange(zrange{count: -1, by: byName, reverse: true}, c.words[1], 2, false, false)
 }
 
-// ranged answers the range commands; the ends start at word i. With all, the kind of range is an
-// option too.
-func (c *call) ranged(r zrange, name []byte, i int, all, store bool) {
+// replyRange answers the range commands; the ends start at word i. With all, the kind of range is
+// an option too.
+func (c *call) replyRange(r zrange, name []byte, i int, all, store bool) {
 	limited := false
 	for j := i + 2; j < len(c.words); j++ {
 		option := strings.ToUpper(string(c.words[j]))
@@ -182,10 +184,10 @@ func (c *call) storeScored(name []byte, members []keystore.Scored) {
 	c.Out.Int(int64(len(members)))
 }
 
-func zcount(c *call)    { c.counted(byScore) }
-func zlexcount(c *call) { c.counted(byName) }
+func zcount(c *call)    { c.replyRangeCount(byScore) }
+func zlexcount(c *call) { c.replyRangeCount(byName) }
 
-func (c *call) counted(how by) {
+func (c *call) replyRangeCount(how by) {
 	r := zrange{by: how, count: -1}
 	if k, ok := c.asSorted(c.words[1]); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
 		c.Out.Int(k.CountBetween(r.lower, r.upper))
@@ -253,7 +255,7 @@ func (c *call) merged(i int, store bool, how func(sets []*keystore.Key, w *aggre
 	n, _ := strictInt(c.words[i]) // EachKey has read it
 	names, rest := c.words[i+1:i+1+int(n)], c.words[i+1+int(n):]
 	w := newAggregation(n)
-	if !c.weighing(&w, rest, store) {
+	if !c.parseWeights(&w, rest, store) {
 		return
 	}
 	sets, ok := c.scoredSets(names)
@@ -269,7 +271,7 @@ func (c *call) merged(i int, store bool, how func(sets []*keystore.Key, w *aggre
 	}
 }
 
-func (c *call) weighing(w *aggregation, words [][]byte, store bool) bool {
+func (c *call) parseWeights(w *aggregation, words [][]byte, store bool) bool {
 	diff := strings.HasPrefix(c.cmd.Name, "zdiff")
 	for j := 0; j < len(words); j++ {
 		option := strings.ToUpper(string(words[j]))

@@ -111,7 +111,7 @@ func TestBusyKeysDoNotStepThroughTheirHistory(t *testing.T) {
 func TestTombstonesCountAgainstNoRedisLimit(t *testing.T) {
 	r := newJobRunner(t, busyKey{setUp: "hset k stays 1", job: "hset k ID 1; hdel k ID"}, "ordered", true, rocks.Options{})
 	r.pass(t, 500)
-	r.work.Most = 10
+	r.work.MaxRecords = 10
 	r.commands(t, "hgetall k")
 	if got, want := string(r.work.Out.B), "*2\r\n$5\r\nstays\r\n$1\r\n1\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -22,12 +22,12 @@ import (
 // does not support hash tags. The counters may be read at any time.
 type Repair struct {
 	Table *clientlib.Table
-	// Look only finds the misplaced records. Keep copies them without deleting the originals.
-	Look, Keep bool
+	// DryRun only finds the misplaced records. Keep copies them without deleting the originals.
+	DryRun, Keep bool
 	OnConflict Conflict
-	// Tell is called, one call at a time, for each record that is not moved, with the reason. With
-	// Look it is called for every misplaced record.
-	Tell func(key []byte, partition int, why string)
+	// OnSkip is called, one call at a time, for each record that is not moved, with the reason.
+	// With DryRun it is called for every misplaced record.
+	OnSkip func(key []byte, partition int, why string)
 
 	Scanned, Found, Moved, Dropped, Left atomic.Int64
 	Partitions                           atomic.Int64 // completed
@@ -131,11 +131,11 @@ func (r *Repair) scan(ctx context.Context, p, count int, found func(misplacedRec
 func (r *Repair) report(s misplacedRecord, why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.Tell(s.key, s.partition, why)
+	r.OnSkip(s.key, s.partition, why)
 }
 
 func (r *Repair) move(ctx context.Context, s misplacedRecord, count int) error {
-	if r.Look {
+	if r.DryRun {
 		r.report(s, "")
 		return nil
 	}

@@ -91,7 +91,7 @@ const (
 // has visited. NextDue says when to call it again. It passes over the entries for whose partition
 // hash and time skip returns true, which are then the caller's to come back to.
 func (w *Tx) Reap(from int64, skip func(hash uint64, at int64) bool) (visited int) {
-	w.Most = 0 // no number of tombstones may stop the background work for good
+	w.MaxRecords = 0 // no number of tombstones may stop the background work for good
 	var entries [][]byte
 	passed := 0
 	w.eachKey(dueFrom(max(from, 0)), dueEnd, false, func(raw []byte, _ engine.Value) bool {

@@ -25,9 +25,9 @@ type Stored struct {
 	Tier engine.Tier
 	// Budget limits Spent on an event loop; 0: no limit.
 	Budget int
-	// Most limits the records that are retained with their values; 0: any number, up to ReadLimit
-	// in total.
-	Most int
+	// MaxRecords limits the records that are retained with their values; 0: any number, up to
+	// ReadLimit in total.
+	MaxRecords int
 	// Writing says that the request may write.
 	Writing bool
 	// Looked holds records prefetched for several evaluations. From and To select those of this
@@ -206,7 +206,7 @@ func (w *Tx) walk(p part, visit func(key, value []byte) bool) {
 			s.Blocked = true
 		case outcome == engine.Failed:
 			s.Stop(err)
-		case s.Most > 0 && s.kept > s.Most || s.bytes > s.ReadLimit():
+		case s.MaxRecords > 0 && s.kept > s.MaxRecords || s.bytes > s.ReadLimit():
 			s.Stop(ErrTooManyElements)
 		case more && s.bytes > maxLoopBytes:
 			s.LeaveLoop()

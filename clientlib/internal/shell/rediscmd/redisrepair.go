@@ -40,7 +40,7 @@ func RedisRepairCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 		}
-		return repair(c, &fromredis.Repair{Table: t, Look: look, Keep: keep, OnConflict: on})
+		return repair(c, &fromredis.Repair{Table: t, DryRun: look, Keep: keep, OnConflict: on})
 	})
 	cmd.Long = longRedisRepair
 	f := cmd.Flags()
@@ -53,9 +53,9 @@ func RedisRepairCommand(s *cli.Shell) *cobra.Command {
 
 func repair(c *cli.Call, r *fromredis.Repair) error {
 	var unprinted error
-	r.Tell = func(key []byte, partition int, why string) {
+	r.OnSkip = func(key []byte, partition int, why string) {
 		text := fmt.Sprintf("%s in partition %d", c.Quoted(cli.HashKey, key), partition)
-		if !r.Look {
+		if !r.DryRun {
 			printNotice(c, "left: %s: %s", text, why)
 		} else if unprinted == nil {
 			unprinted = c.Out.Object(text, "hash_key", c.Shown(cli.HashKey, key), "partition", partition)
@@ -63,7 +63,7 @@ func repair(c *cli.Call, r *fromredis.Repair) error {
 	}
 	begun := time.Now()
 	var err error
-	if r.Look {
+	if r.DryRun {
 		err = r.Run(c.Ctx)
 	} else {
 		bar := watchShare(c, "repairing", &r.Scanned, func() float64 { return float64(r.Partitions.Load()) / float64(r.Table.Partitions()) })

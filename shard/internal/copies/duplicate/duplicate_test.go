@@ -416,7 +416,7 @@ func TestCopyHoldsBack(t *testing.T) {
 
 // A primary that has not yet received a partition's progress must not assume that nothing was
 // delivered.
-func TestSparseDuplicationWaitsForItsWord(t *testing.T) {
+func TestPrimaryWaitsForReportedProgress(t *testing.T) {
 	told := func(old *proto.TableSettings, part int32) proto.TableSettings {
 		some := map[int32]proto.DuplicationProgress{part: {Confirmed: 5}}
 		return proto.TableSettings{Duplications: []proto.TableDuplication{{ID: 3, Copy: true, Sparse: true, Some: some}}}.After(old)

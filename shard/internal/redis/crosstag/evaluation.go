@@ -78,7 +78,7 @@ func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
 	if now > w.Now() {
 		e.env.NowEpoch, e.env.NowMillis = engine.EpochSeconds(1000*now), uint16(now%1000)
 	}
-	w.Store, w.ReadOnly, w.Most = &e.cache, !e.write, keystore.MaxRecords
+	w.Store, w.ReadOnly, w.MaxRecords = &e.cache, !e.write, keystore.MaxRecords
 	w.Locked = func(hashKey []byte) bool { return e.owner(hashKey, false) != nil }
 	e.cache.fetch = e.fetch
 }

@@ -215,7 +215,7 @@ func (w *Writer) evaluateOffLoop() {
 	j.reception.newest, j.until = w.newest, q.Call.Until
 	j.store, j.relied = w.Replica.Store(), w.appendReliance(nil, q, j.env.Now()+1)
 	j.work.Env, j.work.Store = &j.env, j.store
-	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
+	j.work.Tier, j.work.MaxRecords = engine.TierAll, mostRecords
 	j.identified = !q.ID.IsZero()
 	if j.code != proto.CodeDuplicate {
 		j.encoded.stamp = w.Stamp()
