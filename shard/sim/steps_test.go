@@ -30,7 +30,7 @@ type stepTotals struct {
 	sessions int
 	virtual  int64
 	states   map[uint64]int
-	found    *walk.Found // the first failure, if any, of seed
+	found    *walk.Counterexample // the first failure, if any, of seed
 	seed     uint64
 }
 
@@ -86,7 +86,7 @@ func reportSteps(t *testing.T, sum stepTotals) {
 	}
 	sum.found.Shrink()
 	const most = 20000
-	told := sum.found.Plan.Tell()
+	told := sum.found.Plan.Trace()
 	t.Errorf("%v\n%s\nreplay: go test ./shard/sim -run TestSteps -steps=%d", sum.found, told[:min(len(told), most)], sum.seed)
 }
 
@@ -104,7 +104,7 @@ func freshSteps(t *testing.T, first uint64, spend time.Duration) {
 	if first&walk.Checksums != 0 {
 		how += ", with checksums"
 	}
-	t.Log(tally(how, sum.sessions*walk.Histories, "histories", processorTime()-began, sum.found != nil))
+	t.Log(tally(how, sum.sessions*walk.HistoriesPerSession, "histories", processorTime()-began, sum.found != nil))
 	t.Logf("from seed %d: %.1f simulated hours, %d abstract states, %d of them met once",
 		first, float64(sum.virtual)/float64(3600*second), len(sum.states), once(sum.states))
 	reportSteps(t, sum)

@@ -11,89 +11,89 @@ import (
 
 // How a node handles configurations from the register and messages from other members.
 
-// begin starts opening the replica on disk, or creating an empty one.
-func (n *node) begin() {
+// newLifecycle starts opening the replica on disk, or creating an empty one.
+func (n *node) newLifecycle() {
 	life := driver.New()
-	n.partition = partition{fate: &life, claims: driver.Claims{Self: nodeID(n.id)}, invited: n.invited}
+	n.replicaState = replicaState{lifecycle: &life, claims: driver.Claims{Self: nodeID(n.id)}, deferredInvite: n.deferredInvite}
 	n.claims.Restore(n.ballot)
 }
 
-// recall opens the replica that a start finds. Log records of a replica that was set aside are
+// recoverReplica opens the replica that a start finds. Log records of a replica that was set aside are
 // dropped.
-func (n *node) recall() {
+func (n *node) recoverReplica() {
 	switch {
-	case n.there && n.full:
-		n.begin()
-		n.fate.Turn(driver.Recover)
-		n.fate.Suspend()
-	case n.there:
-		n.begin()
+	case n.hasFiles && n.diskFull:
+		n.newLifecycle()
+		n.lifecycle.Turn(driver.Recover)
+		n.lifecycle.Suspend()
+	case n.hasFiles:
+		n.newLifecycle()
 		n.open(n.log, n.restarted)
-	case n.lost != nil:
-		n.lose()
+	case n.unmounted != nil:
+		n.markMissing()
 	case n.wal != nil || len(n.log) > 0: // the real log may remember a partition without holding records of it
-		n.forget()
+		n.forgetLog()
 	}
 }
 
-// lose notes that a replica is not where it should be. It counts as failed, and the log keeps what
+// markMissing notes that a replica is not where it should be. It counts as failed, and the log keeps what
 // it has of it.
-func (n *node) lose() {
-	n.begin()
-	n.fate.End("there is no data")
+func (n *node) markMissing() {
+	n.newLifecycle()
+	n.lifecycle.End("there is no data")
 	n.Failed()
 }
 
 // mount brings a missing disk back. Its replica is dropped if there is a newer one by now.
 func (n *node) mount() {
-	old := n.lost
+	old := n.unmounted
 	switch {
-	case old == nil || n.there:
-	case n.fate != nil && n.fate.Busy():
+	case old == nil || n.hasFiles:
+	case n.lifecycle != nil && n.lifecycle.Busy():
 		return
-	case n.fate == nil:
+	case n.lifecycle == nil:
 		n.files = *old
 	default:
-		wanted, kept := *n.claims.Wanted(), n.kept
+		wanted, kept := *n.claims.Wanted(), n.keptRecords
 		n.files = *old
-		n.begin()
+		n.newLifecycle()
 		n.claims.Succeed(wanted)
-		if n.kept == nil {
-			n.kept = kept // what was saved meanwhile
+		if n.keptRecords == nil {
+			n.keptRecords = kept // what was saved meanwhile
 		}
-		n.fate.Turn(driver.Recover)
-		if n.kept != nil {
-			n.fate.Turn(driver.Regain)
+		n.lifecycle.Turn(driver.Recover)
+		if n.keptRecords != nil {
+			n.lifecycle.Turn(driver.Regain)
 		}
-		n.Do(n.fate.Step())
+		n.Do(n.lifecycle.Step())
 	}
-	n.lost, n.mounts = nil, false
+	n.unmounted, n.mountPending = nil, false
 }
 
-// told handles a configuration from the register, or a refusal.
-func (n *node) told(to *consensus.Config) {
+// handleConfig handles a configuration from the register, or a refusal.
+func (n *node) handleConfig(to *consensus.Config) {
 	named := to.Has(nodeID(n.id))
 	switch {
 	case n.down || n.paused:
 		return
 	case to.Ballot == 0:
-		n.step(&consensus.Event{Kind: consensus.EventAskRefused})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventAskRefused})
 		return
-	case n.fate != nil:
+	case n.lifecycle != nil:
 	case !named:
 		return
-	case n.there:
-		n.begin()
-		n.Do(n.fate.Step())
+	case n.hasFiles:
+		n.newLifecycle()
+		n.Do(n.lifecycle.Step())
 	default: // an empty replica would silently lose its data
-		n.lose()
+		n.markMissing()
 	}
-	n.hearVersion()
-	switch n.claims.Told(n.fate, n.replica, *to) {
+	n.updateClusterVersion()
+	switch n.claims.Told(n.lifecycle, n.replica, *to) {
 	case driver.Later:
-		n.again = *to
+		n.deferredConfig = *to
 	case driver.GiveUp:
-		n.give(driver.SetAside)
+		n.beginTask(driver.SetAside)
 	case driver.Act:
 		n.adopt()
 	}
@@ -101,56 +101,56 @@ func (n *node) told(to *consensus.Config) {
 
 // adopt acts on what is assigned.
 func (n *node) adopt() {
-	if n.fate != nil && n.serves() {
-		n.claims.Adopt(n.fate, n)
+	if n.lifecycle != nil && n.isServing() {
+		n.claims.Adopt(n.lifecycle, n)
 	}
 }
 
 // Step has the replica take an event.
-func (n *node) Step(ev *consensus.Event) { n.step(ev) }
+func (n *node) Step(ev *consensus.Event) { n.handleEvent(ev) }
 
 // WriteRecord starts writing a ballot, and holds the store meanwhile.
 func (n *node) WriteRecord(b proto.Ballot) {
-	n.fate.Enter()
-	n.record, n.recordLineage = b, n.claims.Lineage(n.replica, n.lineage)
+	n.lifecycle.Enter()
+	n.pendingBallot, n.pendingLineage = b, n.claims.Lineage(n.replica, n.lineage)
 }
 
-// storeRecord ends the writing of a ballot and its lineage, if one is under way.
-func (n *node) storeRecord() {
-	if n.record > 0 {
-		followed := n.followed()
-		n.ballot, n.lineage, n.record = max(n.ballot, n.record), n.recordLineage, 0
+// completeBallotWrite ends the writing of a ballot and its lineage, if one is under way.
+func (n *node) completeBallotWrite() {
+	if n.pendingBallot > 0 {
+		followed := n.followedBallot()
+		n.ballot, n.lineage, n.pendingBallot = max(n.ballot, n.pendingBallot), n.pendingLineage, 0
 		n.lineage.Followed = max(n.lineage.Followed, followed)
 	}
 }
 
-// followed is the last ballot that the disk knows the replica to have taken part in.
-func (f *files) followed() proto.Ballot { return cmp.Or(f.lineage.Followed, f.ballot) }
+// followedBallot is the last ballot that the disk knows the replica to have taken part in.
+func (f *files) followedBallot() proto.Ballot { return cmp.Or(f.lineage.Followed, f.ballot) }
 
-// keepBallot raises the record's ballot to that of the log.
-func (n *node) keepBallot() {
-	if b := n.durable(); b > n.ballot {
+// raiseBallotToLog raises the record's ballot to that of the log.
+func (n *node) raiseBallotToLog() {
+	if b := n.durableBallot(); b > n.ballot {
 		n.ballot, n.lineage.Followed = b, 0
 	}
 }
 
-// save completes the pending writes of ballots and of undecided mutations.
-func (n *node) save() {
-	if n.undecided != nil {
+// completeMetadataWrites completes the pending writes of ballots and of undecided mutations.
+func (n *node) completeMetadataWrites() {
+	if n.pendingUndecided != nil {
 		n.finishUndecided()
 	}
-	for n.adopt(); n.record > 0; n.adopt() {
-		b := n.record
-		n.storeRecord()
+	for n.adopt(); n.pendingBallot > 0; n.adopt() {
+		b := n.pendingBallot
+		n.completeBallotWrite()
 		n.claims.Written(b)
-		n.fate.Leave()
-		if !n.fate.Open() {
-			n.fate.StartReady(n)
+		n.lifecycle.Leave()
+		if !n.lifecycle.Open() {
+			n.lifecycle.StartReady(n)
 			return
 		}
 	}
-	if n.fate != nil {
-		n.fate.StartReady(n)
+	if n.lifecycle != nil {
+		n.lifecycle.StartReady(n)
 	}
 }
 
@@ -159,54 +159,54 @@ func (n *node) receive(e *envelope) {
 	if n.down || n.paused {
 		return
 	}
-	if e.raw != nil {
-		e.m = *e.raw
+	if e.unencoded != nil {
+		e.msg = *e.unencoded
 	}
-	n.heard = max(n.heard, e.m.Ballot)
-	if e.m.Type == proto.ReplAbsent {
-		n.c.nodes[e.from].trouble = n.c.now // it may be old news
+	n.heardBallot = max(n.heardBallot, e.msg.Ballot)
+	if e.msg.Type == proto.ReplAbsent {
+		n.c.nodes[e.from].lastFault = n.c.now // it may be old news
 	}
 	switch {
-	case e.m.Type == proto.ReplLearnInvite && (n.fate == nil || !n.fate.Open()):
-		n.makeRoom(e)
-	case n.fate == nil || n.failed():
-		if answer, ok := consensus.Absent(&e.m); ok && !plantedbug.Is(consensus.NeverAbsent) {
+	case e.msg.Type == proto.ReplLearnInvite && (n.lifecycle == nil || !n.lifecycle.Open()):
+		n.handleInvite(e)
+	case n.lifecycle == nil || n.hasFailed():
+		if answer, ok := consensus.Absent(&e.msg); ok && !plantedbug.Is(consensus.NeverAbsent) {
 			n.send(&consensus.Send{To: nodeID(e.from), Message: answer})
 		}
-	case !n.fate.Open(): // the sender repeats it
-	case (e.m.Type == proto.ReplPrepare || e.m.Type == proto.ReplLearnData) && !n.room(e.m.Batch): // so here
+	case !n.lifecycle.Open(): // the sender repeats it
+	case (e.msg.Type == proto.ReplPrepare || e.msg.Type == proto.ReplLearnData) && !n.logHasRoom(e.msg.Batch): // so here
 	default:
-		n.step(&consensus.Event{Kind: consensus.EventMessage, Node: nodeID(e.from), Message: &e.m})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventMessage, Node: nodeID(e.from), Message: &e.msg})
 	}
 }
 
-// makeRoom creates a replica for a primary that invites this node to learn. It keeps the invitation
+// handleInvite creates a replica for a primary that invites this node to learn. It keeps the invitation
 // until the replica is open.
-func (n *node) makeRoom(e *envelope) {
-	if n.failed() && !n.claims.MayRecreate(n.replica, nodeID(e.from), e.m.Ballot) {
-		n.send(&consensus.Send{To: nodeID(e.from), Message: proto.ReplMessage{Type: proto.ReplAbsent, GPID: gpid, Ballot: e.m.Ballot}})
+func (n *node) handleInvite(e *envelope) {
+	if n.hasFailed() && !n.claims.MayRecreate(n.replica, nodeID(e.from), e.msg.Ballot) {
+		n.send(&consensus.Send{To: nodeID(e.from), Message: proto.ReplMessage{Type: proto.ReplAbsent, GPID: gpid, Ballot: e.msg.Ballot}})
 		return
 	}
 	kept := *e
-	n.invited = &kept
+	n.deferredInvite = &kept
 	switch {
-	case n.fate == nil:
-		n.begin()
-		if !n.there {
-			n.fate.Turn(driver.Make)
+	case n.lifecycle == nil:
+		n.newLifecycle()
+		if !n.hasFiles {
+			n.lifecycle.Turn(driver.Make)
 		}
-		n.Do(n.fate.Step())
-	case n.failed():
-		n.give(driver.SetAside)
+		n.Do(n.lifecycle.Step())
+	case n.hasFailed():
+		n.beginTask(driver.SetAside)
 	}
 }
 
-// transfer hands the lead to another member when the node is named as the primary of a partition
+// askForTransfer hands the lead to another member when the node is named as the primary of a partition
 // that it cannot serve. A replica that is opened later may be serving when that is granted; its
 // successor has confirmed it then, and waits for its leases.
-func (n *node) transfer() {
-	for _, m := range n.c.reg.Secondaries {
-		if ask, ok := driver.Transfer(nodeID(n.id), n.c.reg, m); ok && n.c.nodes[index(m)].serves() {
+func (n *node) askForTransfer() {
+	for _, m := range n.c.register.Secondaries {
+		if ask, ok := driver.Transfer(nodeID(n.id), n.c.register, m); ok && n.c.nodes[nodeIndex(m)].isServing() {
 			n.c.post(&envelope{from: n.id, to: meta, kind: Ask, ask: &ask})
 			return
 		}

@@ -13,30 +13,30 @@ import (
 // mutation that it was proposed after. Whichever disks are rolled back, every store must hold one
 // path of that tree, and members that serve together the same.
 
-// branches is that tree.
-type branches struct {
-	finalized bool // the cluster version allows checksums
-	chained   bool // it did so from the start
-	reckless  bool // disks are rolled back even where writes may be lost
-	lossy     bool // that has happened, so only the failures in despiteLoss count
+// mutationTree is that tree.
+type mutationTree struct {
+	checksumsAllowed   bool // the cluster version allows checksums
+	checksumsFromStart bool // it did so from the start
+	unsafeRollbacks    bool // disks are rolled back even where writes may be lost
+	mayHaveLostWrites  bool // that has happened, so only the failures in checkersDespiteLoss count
 
-	proposals   map[string]*proposal // by batch
-	quarantined [Size]int
-	beforeFork  [Size]*image // disks with committed writes that the fork has lost
+	proposals      map[string]*proposal // by batch
+	quarantines    [MaxNodes]int
+	abandonedDisks [MaxNodes]*diskImage // disks with committed writes that the fork has lost
 }
 
-// despiteLoss are the kinds of failure that no rollback excuses.
-var despiteLoss = []string{"branch", "panic", "live", "progress", "gap", "log"}
+// checkersDespiteLoss are the kinds of failure that no rollback excuses.
+var checkersDespiteLoss = []string{"branch", "panic", "live", "progress", "gap", "log"}
 
 type proposal struct {
 	checksum proto.HistoryChecksum
 	parent   string
-	holders  [Size]bool // the nodes that have ever had it
+	holders  [MaxNodes]bool // the nodes that have ever had it
 }
 
-// hearVersion tells a node the cluster version.
-func (n *node) hearVersion() {
-	if n.finalized = n.c.finalized; n.finalized && n.replica != nil {
+// updateClusterVersion tells a node the cluster version.
+func (n *node) updateClusterVersion() {
+	if n.checksumsEnabled = n.c.checksumsAllowed; n.checksumsEnabled && n.replica != nil {
 		n.replica.EnableChecksums()
 	}
 }
@@ -90,18 +90,18 @@ func (c *Cluster) checksumOf(batches [][]byte) proto.HistoryChecksum {
 
 // checkPath checks a mutation that a node has applied.
 func (c *Cluster) checkPath(n *node, d proto.Decree, batch []byte) {
-	if p := c.proposals[string(batch)]; c.chained && p.parent != n.batchOf(d-1) {
+	if p := c.proposals[string(batch)]; c.checksumsFromStart && p.parent != n.batchOf(d-1) {
 		c.fail("branch", "%s applies %q after %q; it was proposed after %q", n.name(), batch, n.batchOf(d-1), p.parent)
 	}
 }
 
 // checkHolders checks that a primary commits only a mutation that all its members have had.
 func (c *Cluster) checkHolders(n *node, batch []byte) {
-	if !c.chained || n.replica.Role() != consensus.Primary {
+	if !c.checksumsFromStart || n.replica.Role() != consensus.Primary {
 		return
 	}
 	for _, m := range n.replica.State().Config.Secondaries {
-		if !c.proposals[string(batch)].holders[index(m)] {
+		if !c.proposals[string(batch)].holders[nodeIndex(m)] {
 			c.fail("branch", "%s commits %q, which its member %s has never had", n.name(), batch, nodeName(m))
 		}
 	}
@@ -111,16 +111,16 @@ func (c *Cluster) checkHolders(n *node, batch []byte) {
 // Otherwise they differ in a write without a checksum, or in one that a later primary committed
 // without acknowledging it.
 func (c *Cluster) supersedes(snapshot [][]byte) bool {
-	n := common(snapshot, c.history)
-	return n == len(snapshot) || n == len(c.history) || c.checksumOf(c.history[:n+1]).Ballot > c.checksumOf(snapshot).Ballot
+	n := commonPrefix(snapshot, c.committed)
+	return n == len(snapshot) || n == len(c.committed) || c.checksumOf(c.committed[:n+1]).Ballot > c.checksumOf(snapshot).Ballot
 }
 
 // keepAbandoned remembers the disks that hold committed writes which a fork has just lost.
 func (c *Cluster) keepAbandoned() {
-	c.each(func(n *node) {
+	c.eachNode(func(n *node) {
 		if im := n.snapshot(); im != nil {
-			if all, committed := im.content(); common(all[:committed], c.abandoned) > len(c.history) {
-				c.beforeFork[n.id] = im
+			if all, committed := im.content(); commonPrefix(all[:committed], c.abandonedBranch) > len(c.committed) {
+				c.abandonedDisks[n.id] = im
 			}
 		}
 	})
@@ -129,13 +129,13 @@ func (c *Cluster) keepAbandoned() {
 // restoreAbandoned puts such a disk under a member of a group at rest. The group must keep its
 // history, and quarantine that replica.
 func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
-	at := slices.IndexFunc(members, func(n *node) bool { return c.beforeFork[n.id] != nil })
-	if at < 0 || c.lossy || !c.chained {
+	at := slices.IndexFunc(members, func(n *node) bool { return c.abandonedDisks[n.id] != nil })
+	if at < 0 || c.mayHaveLostWrites || !c.checksumsFromStart {
 		return
 	}
-	n, history := members[at], slices.Clone(c.history)
+	n, history := members[at], slices.Clone(c.committed)
 	if r.IntN(2) == 0 {
-		c.each((*node).flush)
+		c.eachNode((*node).flush)
 	}
 	down := []*node{n}
 	if r.IntN(2) == 0 {
@@ -144,30 +144,30 @@ func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
 	for _, m := range down {
 		m.kill(0)
 	}
-	c.mail = slices.DeleteFunc(c.mail, func(e envelope) bool { return e.kind == Death })
-	c.lossy, c.quarantined[n.id] = true, 0
-	im := *c.beforeFork[n.id]
+	c.inFlight = slices.DeleteFunc(c.inFlight, func(e envelope) bool { return e.kind == DeathNotice })
+	c.mayHaveLostWrites, c.quarantines[n.id] = true, 0
+	im := *c.abandonedDisks[n.id]
 	logKept := r.IntN(4) == 0 // only the disk of the store is restored, so the replica fails
 	if logKept {
 		all, committed := im.content()
-		im.applied, im.flushed, im.kept, im.log = all[:committed], committed, nil, n.log
+		im.applied, im.flushed, im.keptRecords, im.log = all[:committed], committed, nil, n.log
 	}
 	n.replaceDisks(&im)
-	n.mixed = logKept
+	n.logMayMismatch = logKept
 	held, reached := im.content()
-	differs := common(held[:reached], history) < reached // a member's tail may have brought the writes back
+	differs := commonPrefix(held[:reached], history) < reached // a member's tail may have brought the writes back
 	idle := r.IntN(2) == 0
 	for i := 0; !idle && i < reached; i++ {
-		c.primary().write1() // it waits for the member
+		c.primary().proposeWrite() // it waits for the member
 	}
 	for _, m := range down {
 		m.restart()
 	}
-	c.expect("rest after an abandoned branch has returned", restPatience, func() bool { return c.rest(c.want) == "" })
-	if kept := common(c.primary().applied, history); kept < len(history) {
+	c.expect("rest after an abandoned branch has returned", settleTimeout, func() bool { return c.whyUnsettled(c.wantMembers) == "" })
+	if kept := commonPrefix(c.primary().applied, history); kept < len(history) {
 		c.fail("branch", "the group has lost decree %d to an abandoned branch", kept+1)
 	}
-	if differs && c.quarantined[n.id] == 0 && !logKept && (c.reg.Has(nodeID(n.id)) || idle && reached > len(history)) {
+	if differs && c.quarantines[n.id] == 0 && !logKept && (c.register.Has(nodeID(n.id)) || idle && reached > len(history)) {
 		c.fail("branch", "%s has given up the writes of an abandoned branch without quarantine", n.name())
 	}
 }
@@ -175,55 +175,55 @@ func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
 // restoreLaterProposal restores a primary to a snapshot whose last write was proposed after the one
 // that the group has committed in its place. A member that keeps running must preserve the history.
 func (c *Cluster) restoreLaterProposal() {
-	first, second := c.primary(), c.nodes[index(c.reg.Secondaries[0])]
-	for _, net := range []Net{{From: first.id, To: second.id}, {From: second.id, To: -1}} {
-		net.Kind, net.Left = Kind(proto.ReplPrepare), 1000
-		c.nets = []Net{net}
-		c.nodes[net.From].write1()
-		c.live(100 * time.Millisecond)
+	first, second := c.primary(), c.nodes[nodeIndex(c.register.Secondaries[0])]
+	for _, net := range []DelayRule{{From: first.id, To: second.id}, {From: second.id, To: -1}} {
+		net.Kind, net.Remaining = Kind(proto.ReplPrepare), 1000
+		c.delayRules = []DelayRule{net}
+		c.nodes[net.From].proposeWrite()
+		c.runFor(100 * time.Millisecond)
 		c.Do(Step{Op: Kill, A: net.From})
-		c.nets, c.late = nil, c.late[:0]
-		c.live(3 * timing.Grace)
+		c.delayRules, c.delayed = nil, c.delayed[:0]
+		c.runFor(3 * timing.Grace)
 	}
 	im := second.snapshot()
-	c.repair()
-	c.expect("rest after two failovers", restPatience, c.settled)
+	c.restartFailedNodes()
+	c.expect("rest after two failovers", settleTimeout, c.isSettled)
 	c.Do(Step{Op: HandOver, A: -1, B: second.id})
-	c.live(time.Second)
-	trusted := func(m proto.NodeID) bool { return c.nodes[index(m)].replica.State().Trusted }
-	if im == nil || !c.settled() || c.primary() != second || !slices.ContainsFunc(c.reg.Secondaries, trusted) {
+	c.runFor(time.Second)
+	trusted := func(m proto.NodeID) bool { return c.nodes[nodeIndex(m)].replica.State().Trusted }
+	if im == nil || !c.isSettled() || c.primary() != second || !slices.ContainsFunc(c.register.Secondaries, trusted) {
 		return
 	}
 	second.kill(0)
 	second.replaceDisks(im)
-	c.mail = slices.DeleteFunc(c.mail, func(e envelope) bool { return e.kind == Death })
+	c.inFlight = slices.DeleteFunc(c.inFlight, func(e envelope) bool { return e.kind == DeathNotice })
 	second.restart()
-	c.expect("rest after a rollback", restPatience, c.settled)
+	c.expect("rest after a rollback", settleTimeout, c.isSettled)
 }
 
 // discardedTail is a snapshot of a primary with writes that reached no member. Fewer writes replace
 // them before the snapshot returns, often during a full outage.
 func (e *Explorer) discardedTail(c *Cluster) []Step {
-	p := index(c.reg.Primary)
+	p := nodeIndex(c.register.Primary)
 	steps := []Step{
-		{Op: Catch, A: p, B: -1, Kind: Kind(proto.ReplPrepare), N: 1000}, {Op: Propose, A: p, N: e.between(1, 4)}, {Op: Live, N: 100},
-		{Op: Kill, A: p}, {Op: Snapshot, A: p}, {Op: Pass}, {Op: Live, N: 4000}, {Op: Start, A: p}, {Op: Live, N: 2000},
+		{Op: Delay, A: p, B: -1, Kind: Kind(proto.ReplPrepare), N: 1000}, {Op: Propose, A: p, N: e.between(1, 4)}, {Op: RunFor, N: 100},
+		{Op: Kill, A: p}, {Op: Snapshot, A: p}, {Op: StopDelaying}, {Op: RunFor, N: 4000}, {Op: Start, A: p}, {Op: RunFor, N: 2000},
 	}
 	for range e.between(1, 3) {
-		steps = append(steps, Step{Op: Propose, A: -1, N: 1}, Step{Op: Live, N: 200})
+		steps = append(steps, Step{Op: Propose, A: -1, N: 1}, Step{Op: RunFor, N: 200})
 	}
 	if e.rng.IntN(2) == 0 {
-		steps = append(steps, Step{Op: HandOver, A: -1, B: p}, Step{Op: Live, N: 500})
+		steps = append(steps, Step{Op: HandOver, A: -1, B: p}, Step{Op: RunFor, N: 500})
 	}
 	outage := e.rng.IntN(2) == 0
-	c.each(func(n *node) {
+	c.eachNode(func(n *node) {
 		if outage || n.id == p {
 			steps = append(steps, Step{Op: Kill, A: n.id})
 		}
 	})
-	steps = append(steps, Step{Op: RollBack, A: p}, Step{Op: Start, A: p}, Step{Op: Live, N: []int{0, 300, 7000}[e.rng.IntN(3)]}, Step{Op: Flush, A: p})
-	c.each(func(n *node) { steps = append(steps, Step{Op: Start, A: n.id}) })
-	return append(steps, Step{Op: Live, N: e.between(0, 1500)})
+	steps = append(steps, Step{Op: RollBack, A: p}, Step{Op: Start, A: p}, Step{Op: RunFor, N: []int{0, 300, 7000}[e.rng.IntN(3)]}, Step{Op: Flush, A: p})
+	c.eachNode(func(n *node) { steps = append(steps, Step{Op: Start, A: n.id}) })
+	return append(steps, Step{Op: RunFor, N: e.between(0, 1500)})
 }
 
 // checksumSituations replace rollbackSituations in histories with checksums.

@@ -18,49 +18,49 @@ import (
 // begins with "cluster" replays a history that an explorer has found: its commands are the steps.
 
 // Command carries out one command of a script and returns its effects as text.
-func (c *Cluster) Command(d *datadriven.TestData) (told string, err error) {
-	c.out.Reset()
+func (c *Cluster) Command(d *datadriven.TestData) (output string, err error) {
+	c.output.Reset()
 	c.quiet = d.HasArg("quiet")
-	if err := c.command(d); err != nil {
+	if err := c.runCommand(d); err != nil {
 		return "", err
 	}
 	if c.failure != nil {
 		return "", c.failure
 	}
-	if c.out.Len() == 0 {
+	if c.output.Len() == 0 {
 		return "ok\n", nil
 	}
-	return c.out.String(), nil
+	return c.output.String(), nil
 }
 
-// words are the arguments of a command.
-type words struct {
+// commandArgs are the arguments of a command.
+type commandArgs struct {
 	d     *datadriven.TestData
 	nodes []int // those without a value, which are nodes
 	err   error
 }
 
-func newWords(d *datadriven.TestData) *words {
-	w := &words{d: d}
+func newCommandArgs(d *datadriven.TestData) *commandArgs {
+	w := &commandArgs{d: d}
 	for _, a := range d.CmdArgs {
 		if len(a.Vals) == 0 && len(a.Key) == 1 {
-			w.nodes = append(w.nodes, letter(a.Key))
+			w.nodes = append(w.nodes, parseNode(a.Key))
 		}
 	}
 	return w
 }
 
-func (w *words) text(key, missing string) string {
+func (w *commandArgs) text(key, fallback string) string {
 	if a, ok := w.d.Arg(key); ok && len(a.Vals) == 1 {
 		return a.Vals[0]
 	}
-	return missing
+	return fallback
 }
 
-func (w *words) number(key string, missing int) int {
+func (w *commandArgs) number(key string, fallback int) int {
 	text := w.text(key, "")
 	if text == "" {
-		return missing
+		return fallback
 	}
 	var n int
 	if _, err := fmt.Sscan(text, &n); err != nil {
@@ -70,22 +70,22 @@ func (w *words) number(key string, missing int) int {
 }
 
 // node is the letter of a node, -1 for any.
-func (w *words) node(key string) int {
+func (w *commandArgs) node(key string) int {
 	switch text := w.text(key, "any"); text {
 	case "any":
 		return -1
 	case "meta":
 		return meta
 	default:
-		return letter(text)
+		return parseNode(text)
 	}
 }
 
-func letter(name string) int { return int(name[0] - 'a') }
+func parseNode(name string) int { return int(name[0] - 'a') }
 
-func (w *words) kind() Kind {
+func (w *commandArgs) kind() Kind {
 	text := w.text("type", "any")
-	for k := Kind(0); k <= Data; k++ {
+	for k := Kind(0); k <= NonLease; k++ {
 		if k.String() == text {
 			return k
 		}
@@ -94,48 +94,48 @@ func (w *words) kind() Kind {
 	return 0
 }
 
-func (c *Cluster) command(d *datadriven.TestData) error {
-	w := newWords(d)
-	if s, ok := w.step(); ok {
+func (c *Cluster) runCommand(d *datadriven.TestData) error {
+	w := newCommandArgs(d)
+	if s, ok := w.parseStep(); ok {
 		c.Do(s)
-		if c.past != nil {
-			c.reads()
+		if c.configs != nil {
+			c.checkReads()
 		}
 		return w.err
 	}
-	if len(w.nodes) > 0 && c.byNode(w) {
+	if len(w.nodes) > 0 && c.runNodeCommand(w) {
 		return w.err
 	}
 	all := w.nodes
 	if len(all) == 0 {
-		c.each(func(n *node) { all = append(all, n.id) })
+		c.eachNode(func(n *node) { all = append(all, n.id) })
 	}
 	switch d.Cmd {
 	case "cluster": // cluster nodes=3 want=3 min=2: the beginning of a history
-		p := Plan{Nodes: w.number("nodes", 3), Want: w.number("want", 3), Min: w.number("min", 1), Drift: w.number("drift", 0), Log: w.text("log", "false") == "true"}
-		p.Checksums, p.Reckless = w.text("checksums", "false") == "true", w.text("reckless", "false") == "true"
-		*c = *p.begin(new(Cluster))
-		c.each(func(n *node) { n.c = c })
+		p := Plan{Nodes: w.number("nodes", 3), WantMembers: w.number("want", 3), MinMembers: w.number("min", 1), Drift: w.number("drift", 0), RealLogs: w.text("log", "false") == "true"}
+		p.Checksums, p.UnsafeRollbacks = w.text("checksums", "false") == "true", w.text("reckless", "false") == "true"
+		*c = *p.newCluster(new(Cluster))
+		c.eachNode(func(n *node) { n.c = c })
 	case "group": // group primary=a secondaries=(b,c) ballot=1 min=2: the register, and everybody told of it
-		c.group(w)
+		c.createGroup(w)
 	case "sync": // sync [a ...]: what was appended is durable
 		for _, i := range all {
 			c.node(i).sync()
 		}
 	case "deliver": // deliver [from=a] [to=b] [type=Prepare]: what waits now, and not what that brings about
-		for _, e := range c.take(w) {
-			c.arrive(&e)
+		for _, e := range c.takeMessages(w) {
+			c.deliver(&e)
 		}
 	case "drop": // drop [from=a] [to=b] [type=Prepare]
-		for _, e := range c.take(w) {
+		for _, e := range c.takeMessages(w) {
 			c.printf("dropped %s\n", &e)
 		}
 	case "again": // again from=a to=b type=Prepare: delivers a copy, the original goes on waiting
-		kept := slices.Clone(c.mail)
-		for _, e := range c.take(w) {
-			c.arrive(&e)
+		kept := slices.Clone(c.inFlight)
+		for _, e := range c.takeMessages(w) {
+			c.deliver(&e)
 		}
-		c.mail = append(kept, c.mail...)
+		c.inFlight = append(kept, c.inFlight...)
 	case "settle": // settle: syncs and deliveries until nothing is left to do
 		c.settle()
 	case "advance": // advance d=300ms: beacons and ticks every 50 ms
@@ -143,14 +143,14 @@ func (c *Cluster) command(d *datadriven.TestData) error {
 		if err != nil {
 			return err
 		}
-		for ; span > 0; span -= scriptBeat {
-			c.beat(int64(min(span, scriptBeat)))
+		for ; span > 0; span -= scriptTick {
+			c.advanceClock(int64(min(span, scriptTick)))
 		}
 	case "meta": // meta: looks at the asks in order
 		for _, e := range c.asks {
 			verdict := "refused"
-			if e.ask.Config.Ballot == c.reg.Ballot+1 {
-				c.reg, verdict = e.ask.Config, "accepted"
+			if e.ask.Config.Ballot == c.register.Ballot+1 {
+				c.register, verdict = e.ask.Config, "accepted"
 			}
 			c.printf("%s asked %s: %s\n", c.nodes[e.from].name(), configText(&e.ask.Config), verdict)
 		}
@@ -161,34 +161,34 @@ func (c *Cluster) command(d *datadriven.TestData) error {
 		asks := c.asks
 		c.asks = nil
 		for _, e := range asks {
-			c.nodes[e.from].step(&consensus.Event{Kind: consensus.EventAskRefused})
+			c.nodes[e.from].handleEvent(&consensus.Event{Kind: consensus.EventAskRefused})
 		}
 	case "tell": // tell [a ...]: of the register
 		for _, i := range all {
 			n := c.node(i)
-			n.told(&c.reg)
-			n.save()
+			n.handleConfig(&c.register)
+			n.completeMetadataWrites()
 		}
 	case "read": // read [a ...]: may a read be answered now?
 		for _, i := range all {
-			fmt.Fprintf(&c.out, "%s: %v\n", c.node(i).name(), c.node(i).replica.MayRead(c.node(i).clock()))
+			fmt.Fprintf(&c.output, "%s: %v\n", c.node(i).name(), c.node(i).replica.MayRead(c.node(i).clock()))
 		}
 	case "stores": // the applied batches
-		c.each(func(n *node) {
-			fmt.Fprintf(&c.out, "%s: %s, quarantined %d\n", n.name(), n.applied, c.quarantined[n.id])
+		c.eachNode(func(n *node) {
+			fmt.Fprintf(&c.output, "%s: %s, quarantined %d\n", n.name(), n.applied, c.quarantines[n.id])
 		})
 	case "state":
-		c.describe()
+		c.printState()
 	default:
 		return fmt.Errorf("unknown command %q", d.Cmd)
 	}
 	return w.err
 }
 
-const scriptBeat = 50 * time.Millisecond
+const scriptTick = 50 * time.Millisecond
 
-// byNode carries out a command that concerns one node; it reports false for any other command.
-func (c *Cluster) byNode(w *words) bool {
+// runNodeCommand carries out a command that concerns one node; it reports false for any other command.
+func (c *Cluster) runNodeCommand(w *commandArgs) bool {
 	n := c.node(w.nodes[0])
 	switch w.d.Cmd {
 	case "propose": // propose a v1 v2 ...: one mutation each
@@ -196,22 +196,22 @@ func (c *Cluster) byNode(w *words) bool {
 			if v.Key == "quiet" {
 				continue
 			}
-			n.stamp = max(n.stamp, n.replica.Timestamp()) + 1
-			n.step(&consensus.Event{Kind: consensus.EventPropose, Timestamp: n.stamp, Batch: []byte(v.Key), Tokens: []uint64{uint64(n.stamp)}})
+			n.scriptTimestamp = max(n.scriptTimestamp, n.replica.Timestamp()) + 1
+			n.handleEvent(&consensus.Event{Kind: consensus.EventPropose, Timestamp: n.scriptTimestamp, Batch: []byte(v.Key), Tokens: []uint64{uint64(n.scriptTimestamp)}})
 		}
 	case "report": // report a ballot=1 decree=2: the log says that this record is durable
-		n.step(&consensus.Event{
+		n.handleEvent(&consensus.Event{
 			Kind: consensus.EventLogSynced, Ballot: proto.Ballot(w.number("ballot", 0)), Decree: proto.Decree(w.number("decree", 0)),
 		})
 	case "restart": // restart a: only what is durable survives
 		n.start()
-		c.describe()
+		c.printState()
 	case "learner": // learner a d: meta proposes to a that d learn
 		c.node(w.nodes[1])
-		n.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(w.nodes[1])})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(w.nodes[1])})
 	case "remove": // remove a b: meta proposes to a that b leave
 		c.node(w.nodes[1])
-		n.step(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(w.nodes[1])})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(w.nodes[1])})
 	case "flush": // flush a [gc]: the store is durable; gc: the log forgets what the store has
 		log := n.log
 		n.flush()
@@ -223,11 +223,11 @@ func (c *Cluster) byNode(w *words) bool {
 			c.printf("%s: nothing to read\n", strings.ToUpper(n.name()))
 		}
 	case "ship": // ship a [failed]: the checkpoint a asked for is ready
-		n.ship(w.d.HasArg("failed"))
+		n.sendCheckpoints(w.d.HasArg("failed"))
 	case "install": // install d [failed]
-		n.install(w.d.HasArg("failed"))
+		n.installCheckpoints(w.d.HasArg("failed"))
 	case "inject": // inject a b type=Prepare ballot=1 decree=1 committed=0 batch=x: a message out of nowhere
-		c.arrive(&envelope{from: n.id, to: w.nodes[1], kind: w.kind(), m: proto.ReplMessage{
+		c.deliver(&envelope{from: n.id, to: w.nodes[1], kind: w.kind(), msg: proto.ReplMessage{
 			Type: proto.ReplType(w.kind()), GPID: gpid, Ballot: proto.Ballot(w.number("ballot", 0)), Decree: proto.Decree(w.number("decree", 0)),
 			Committed: proto.Decree(w.number("committed", 0)), Batch: []byte(w.text("batch", "")), Timestamp: int64(w.number("decree", 0)),
 			Term: uint64(w.number("term", 0)), Learner: w.d.HasArg("learner"),
@@ -238,8 +238,8 @@ func (c *Cluster) byNode(w *words) bool {
 	return true
 }
 
-// step reads the command as a step of a history.
-func (w *words) step() (s Step, ok bool) {
+// parseStep reads the command as a step of a history.
+func (w *commandArgs) parseStep() (s Step, ok bool) {
 	at := slices.Index(opNames[:], w.d.Cmd)
 	if at < 0 || Op(at) == Flush {
 		return s, false
@@ -252,97 +252,97 @@ func (w *words) step() (s Step, ok bool) {
 		s.B = w.nodes[1]
 	}
 	switch s.Op {
-	case Live:
+	case RunFor:
 		span, err := time.ParseDuration(w.text("d", ""))
 		s.N, w.err = int(span/time.Millisecond), err
-	case Catch, Double:
+	case Delay, Duplicate:
 		s.A, s.B, s.Kind = w.node("from"), w.node("to"), w.kind()
 	}
 	return s, true
 }
 
-// take removes the matching messages from the mail.
-func (c *Cluster) take(w *words) (taken []envelope) {
+// takeMessages removes the matching messages from the mail.
+func (c *Cluster) takeMessages(w *commandArgs) (taken []envelope) {
 	from, to, kind := w.node("from"), w.node("to"), w.kind()
-	mail := c.mail
-	c.mail = nil
+	mail := c.inFlight
+	c.inFlight = nil
 	for _, e := range mail {
-		if (from < 0 || from == e.from) && (to < 0 || to == e.to) && (kind == 0 || kind == e.kind) && e.kind != Death {
+		if (from < 0 || from == e.from) && (to < 0 || to == e.to) && (kind == 0 || kind == e.kind) && e.kind != DeathNotice {
 			taken = append(taken, e)
 		} else {
-			c.mail = append(c.mail, e)
+			c.inFlight = append(c.inFlight, e)
 		}
 	}
 	return taken
 }
 
-func (c *Cluster) group(w *words) {
-	c.want, c.min = w.number("want", 3), w.number("min", 1)
-	primary := letter(w.text("primary", "a"))
-	c.reg = consensus.Config{Ballot: proto.Ballot(w.number("ballot", 1)), Primary: nodeID(primary)}
+func (c *Cluster) createGroup(w *commandArgs) {
+	c.wantMembers, c.minMembers = w.number("want", 3), w.number("min", 1)
+	primary := parseNode(w.text("primary", "a"))
+	c.register = consensus.Config{Ballot: proto.Ballot(w.number("ballot", 1)), Primary: nodeID(primary)}
 	c.node(primary)
 	if arg, ok := w.d.Arg("secondaries"); ok {
 		for _, s := range arg.Vals {
-			c.node(letter(s))
-			c.reg.Secondaries = append(c.reg.Secondaries, nodeID(letter(s)))
+			c.node(parseNode(s))
+			c.register.Secondaries = append(c.register.Secondaries, nodeID(parseNode(s)))
 		}
 	}
-	c.each(func(n *node) {
-		n.told(&c.reg)
-		n.save()
+	c.eachNode(func(n *node) {
+		n.handleConfig(&c.register)
+		n.completeMetadataWrites()
 	})
 	c.quiet = true
-	for span := 300 * time.Millisecond; span > 0; span -= scriptBeat {
-		c.beat(int64(scriptBeat))
+	for span := 300 * time.Millisecond; span > 0; span -= scriptTick {
+		c.advanceClock(int64(scriptTick))
 	}
 	c.settle()
 }
 
 // sync makes everything durable that n appended.
 func (n *node) sync() {
-	n.save()
-	n.complete()
+	n.completeMetadataWrites()
+	n.completeWrite()
 	n.startWrite()
-	n.complete()
+	n.completeWrite()
 }
 
 func (c *Cluster) settle() {
 	for range 200 {
-		c.each(func(n *node) {
+		c.eachNode(func(n *node) {
 			if !n.paused {
 				n.sync()
 			}
 		})
-		mail := c.mail
-		c.mail = nil
+		mail := c.inFlight
+		c.inFlight = nil
 		if len(mail) == 0 {
 			return
 		}
 		for i := range mail {
-			c.arrive(&mail[i])
+			c.deliver(&mail[i])
 		}
 	}
-	c.fail("live", "never settles, %d messages: %s", len(c.mail), &c.mail[0])
+	c.fail("live", "never settles, %d messages: %s", len(c.inFlight), &c.inFlight[0])
 }
 
-func (c *Cluster) describe() {
-	c.each(func(n *node) {
+func (c *Cluster) printState() {
+	c.eachNode(func(n *node) {
 		if n.replica == nil {
-			fmt.Fprintf(&c.out, "%s: has no replica\n", n.name())
+			fmt.Fprintf(&c.output, "%s: has no replica\n", n.name())
 			return
 		}
 		s := n.replica.State()
-		fmt.Fprintf(&c.out, "%s: %v %s committed=%d verified=%d logged=%d prepared=%d", n.name(), s.Role, configText(&s.Config),
+		fmt.Fprintf(&c.output, "%s: %v %s committed=%d verified=%d logged=%d prepared=%d", n.name(), s.Role, configText(&s.Config),
 			s.Committed, s.Verified, s.Logged, s.Prepared)
 		if s.Holding {
-			c.out.WriteString(" holding")
+			c.output.WriteString(" holding")
 		}
 		if s.Asking {
-			c.out.WriteString(" asking")
+			c.output.WriteString(" asking")
 		}
 		if len(s.Learners) > 0 {
-			fmt.Fprintf(&c.out, " learners=%s", nodeNames(s.Learners))
+			fmt.Fprintf(&c.output, " learners=%s", nodeNames(s.Learners))
 		}
-		c.out.WriteString("\n")
+		c.output.WriteString("\n")
 	})
 }

@@ -13,12 +13,12 @@ import (
 func (n *node) append(m *consensus.Mutation) {
 	n.pending = append(n.pending, *m)
 	if n.wal != nil {
-		n.logged(m)
+		n.appendToWAL(m)
 	}
 }
 
-// forget has the log forget the replica, with the next write.
-func (n *node) forget() {
+// forgetLog has the log forget the replica, with the next write.
+func (n *node) forgetLog() {
 	n.pending = append(n.pending, consensus.Mutation{})
 	if n.wal != nil {
 		n.wal.log.Forget(gpid)
@@ -26,16 +26,16 @@ func (n *node) forget() {
 	}
 }
 
-// held returns the replica's records in the log: none after a Forget.
-func (n *node) held() []consensus.Mutation {
+// liveRecords returns the replica's records in the log: none after a Forget.
+func (n *node) liveRecords() []consensus.Mutation {
 	if slices.ContainsFunc(n.pending, func(m consensus.Mutation) bool { return m.Decree == 0 }) {
 		return []consensus.Mutation{}
 	}
-	return n.behind(n.log)
+	return n.unflushedRecords(n.log)
 }
 
-// write makes the first pending records durable.
-func (n *node) write(records int) (last consensus.Mutation) {
+// persistRecords makes the first pending records durable.
+func (n *node) persistRecords(records int) (last consensus.Mutation) {
 	for _, m := range n.pending[:records] {
 		last = m
 		if m.Decree == 0 {
@@ -60,97 +60,97 @@ func (n *node) write(records int) (last consensus.Mutation) {
 
 // startWrite starts writing the pending records, unless a write is in flight.
 func (n *node) startWrite() {
-	if n.writing == 0 {
-		n.writing, n.took = len(n.pending), 0
+	if n.recordsInWrite == 0 {
+		n.recordsInWrite, n.writeRounds = len(n.pending), 0
 		if n.wal != nil {
-			n.beginWrite()
+			n.startWALWrite()
 		}
 	}
 }
 
-// complete ends the write under way. What was appended meanwhile may have replaced some of it.
-func (n *node) complete() {
-	if n.writing == 0 {
+// completeWrite ends the write under way. What was appended meanwhile may have replaced some of it.
+func (n *node) completeWrite() {
+	if n.recordsInWrite == 0 {
 		return
 	}
 	if n.wal != nil {
-		n.outlive()
+		n.dropFailedWrite()
 	}
-	last := n.write(n.writing)
-	n.writing = 0
+	last := n.persistRecords(n.recordsInWrite)
+	n.recordsInWrite = 0
 	if n.wal != nil {
-		moved, err := n.wal.complete()
+		moved, err := n.wal.completeWrite()
 		if err != nil {
 			n.c.fail("wal", "%s: %v", n.name(), err)
 		}
 		last.Ballot, last.Decree = moved.Ballot, moved.Decree
 	}
 	synced := consensus.Event{Kind: consensus.EventLogSynced, Ballot: last.Ballot, Decree: last.Decree}
-	if last.Decree > 0 && n.fate != nil && n.claims.Synced(n.fate, &synced) {
-		n.step(&synced)
+	if last.Decree > 0 && n.lifecycle != nil && n.claims.Synced(n.lifecycle, &synced) {
+		n.handleEvent(&synced)
 	}
 }
 
 // failLog fails a write of the log. Its records are lost, and its Forget is repeated with the next
 // write.
 func (n *node) failLog() {
-	if n.down || n.paused || n.fate == nil || n.failed() {
+	if n.down || n.paused || n.lifecycle == nil || n.hasFailed() {
 		return
 	}
 	ofReplica := func(m consensus.Mutation) bool { return m.Decree > 0 }
-	if n.wal != nil && n.writing > 0 && !slices.ContainsFunc(n.pending[:n.writing], ofReplica) {
+	if n.wal != nil && n.recordsInWrite > 0 && !slices.ContainsFunc(n.pending[:n.recordsInWrite], ofReplica) {
 		return // the write in flight has no records of the replica, and later ones will succeed
 	}
 	if n.wal != nil {
-		n.failWrite()
+		n.failWALWrite()
 	}
 	forgets := slices.ContainsFunc(n.pending, func(m consensus.Mutation) bool { return m.Decree == 0 })
-	n.pending, n.writing = nil, 0
+	n.pending, n.recordsInWrite = nil, 0
 	if forgets {
 		n.pending = append(n.pending, consensus.Mutation{})
 	}
 	switch {
 	case n.waitsForLog():
-		n.done("log failed")
-	case n.fate.Open() || n.fate.Doing() == driver.Move:
-		n.step(&consensus.Event{Kind: consensus.EventLogFailed})
-		n.fate.Fail("log failed")
+		n.finishTaskStep("log failed")
+	case n.lifecycle.Open() || n.lifecycle.Doing() == driver.Move:
+		n.handleEvent(&consensus.Event{Kind: consensus.EventLogFailed})
+		n.lifecycle.Fail("log failed")
 		n.Failed()
 	}
 }
 
 // waitsForLog reports whether a task waits for a write.
 func (n *node) waitsForLog() bool {
-	return n.fate.Doing() != driver.None && n.fate.Step() == driver.Sync
+	return n.lifecycle.Doing() != driver.None && n.lifecycle.Step() == driver.Sync
 }
 
 // flush makes the store durable, and the log drops the flushed records.
 func (n *node) flush() {
-	if !n.serves() || len(n.installs) > 0 {
+	if !n.isServing() || len(n.installs) > 0 {
 		return
 	}
-	n.keepBallot() // by now its record has the ballots, too
+	n.raiseBallotToLog() // by now its record has the ballots, too
 	n.flushed = len(n.applied)
 	n.noteFlushed()
 }
 
 // noteFlushed lets the log drop the flushed records.
 func (n *node) noteFlushed() {
-	n.log = n.behind(n.log)
+	n.log = n.unflushedRecords(n.log)
 	if n.wal != nil {
 		n.wal.log.FlushedUpTo(gpid, proto.Decree(n.flushed))
 	}
-	n.step(&consensus.Event{Kind: consensus.EventFlushed, Decree: proto.Decree(n.flushed)})
+	n.handleEvent(&consensus.Event{Kind: consensus.EventFlushed, Decree: proto.Decree(n.flushed)})
 }
 
-// durable is the ballot that a restart would not forget.
-func (n *node) durable() proto.Ballot {
+// durableBallot is the ballot that a restart would not forget.
+func (n *node) durableBallot() proto.Ballot {
 	b := n.ballot
 	for i := range n.log {
 		b = max(b, n.log[i].Ballot)
 	}
-	for i := range n.kept {
-		b = max(b, n.kept[i].Ballot)
+	for i := range n.keptRecords {
+		b = max(b, n.keptRecords[i].Ballot)
 	}
 	return b
 }

@@ -14,98 +14,98 @@ import (
 
 // ledger holds the ground truth that the nodes are checked against, and the first violation.
 type ledger struct {
-	history      [][]byte          // the first mutation that any node committed under each decree
-	floor        int               // every read from now on shows at least so many decrees: they were acknowledged, or read
-	trouble      int64             // when something was last done to the cluster, and not to one node
-	tokens       map[uint64][]byte // writes that wait for their answer; nil if they are not tracked
-	void         map[string]bool   // writes that were definitely refused
-	past         []appointment
-	serial       uint64            // of clients' writes
-	lastAnswered uint64            // the newest of them that was acknowledged
-	fork         *proto.Resumption // where the history forked, if it did; its end was dropped there
-	abandoned    [][]byte          // the history before that
-	resumed      [][]byte          // all that the primary held then
-	failure      *Failure
+	committed       [][]byte          // the first mutation that any node committed under each decree
+	readFloor       int               // every read from now on shows at least so many decrees: they were acknowledged, or read
+	lastFault       int64             // when something was last done to the cluster, and not to one node
+	pendingWrites   map[uint64][]byte // writes that wait for their answer; nil if they are not tracked
+	refusedWrites   map[string]bool   // writes that were definitely refused
+	configs         []registeredConfig
+	lastToken       uint64            // of clients' writes
+	lastAckedToken  uint64            // the newest of them that was acknowledged
+	fork            *proto.Resumption // where the history forked, if it did; its end was dropped there
+	abandonedBranch [][]byte          // the history before that
+	resumedBranch   [][]byte          // all that the primary held then
+	failure         *Failure
 }
 
-// appointment is a configuration of the register, and which replica of which node asked for it.
-type appointment struct {
+// registeredConfig is a configuration of the register, and which replica of which node asked for it.
+type registeredConfig struct {
 	consensus.Config
-	by    int
-	asker *driver.Life // nil: none that knows it
-	led   *driver.Life // the replica that has served under it
+	askerNode int
+	asker     *driver.Life // nil: none that knows it
+	servedBy  *driver.Life // the replica that has served under it
 }
 
 // Failure is a violated invariant.
 type Failure struct {
-	Kind string
-	What string
+	Checker string
+	Text    string
 }
 
 // Error describes the failure in one line.
-func (f *Failure) Error() string { return f.Kind + ": " + f.What }
+func (f *Failure) Error() string { return f.Checker + ": " + f.Text }
 
 // fail records the first failure.
-func (c *Cluster) fail(kind, format string, args ...any) {
-	if c.failure == nil && (!c.lossy || slices.Contains(despiteLoss, kind)) {
-		c.failure = &Failure{kind, fmt.Sprintf(format, args...)}
+func (c *Cluster) fail(checker, format string, args ...any) {
+	if c.failure == nil && (!c.mayHaveLostWrites || slices.Contains(checkersDespiteLoss, checker)) {
+		c.failure = &Failure{checker, fmt.Sprintf(format, args...)}
 	}
 }
 
-// committed compares what a node has committed, or found committed in its log, with the one
+// checkCommit compares what a node has committed, or found committed in its log, with the one
 // history.
-func (c *Cluster) committed(n *node, d proto.Decree, batch []byte) {
+func (c *Cluster) checkCommit(n *node, d proto.Decree, batch []byte) {
 	c.checkPath(n, d, batch)
 	switch at := int(d) - 1; {
-	case n.offBranch || c.lossy:
-	case at < len(c.history):
-		if !bytes.Equal(c.history[at], batch) {
-			c.fail("history", "%s commits %q under decree %d, %q was committed there", n.name(), batch, d, c.history[at])
+	case n.offBranch || c.mayHaveLostWrites:
+	case at < len(c.committed):
+		if !bytes.Equal(c.committed[at], batch) {
+			c.fail("history", "%s commits %q under decree %d, %q was committed there", n.name(), batch, d, c.committed[at])
 		}
-	case at == len(c.history):
-		if c.void[string(batch)] {
+	case at == len(c.committed):
+		if c.refusedWrites[string(batch)] {
 			c.fail("token", "%s commits %q, which was refused for good", n.name(), batch)
 		}
-		c.history = append(c.history, batch)
-		c.members()
+		c.committed = append(c.committed, batch)
+		c.checkMembers()
 	default:
-		c.fail("history", "%s commits decree %d, the history ends at %d", n.name(), d, len(c.history))
+		c.fail("history", "%s commits decree %d, the history ends at %d", n.name(), d, len(c.committed))
 	}
 }
 
-// answered takes the tokens of a mutation whose clients hear now that it is committed.
-func (c *Cluster) answered(n *node, m *consensus.Mutation) {
-	if c.tokens == nil || n.offBranch && !c.lossy {
+// noteAcknowledged takes the tokens of a mutation whose clients hear now that it is committed.
+func (c *Cluster) noteAcknowledged(n *node, m *consensus.Mutation) {
+	if c.pendingWrites == nil || n.offBranch && !c.mayHaveLostWrites {
 		return
 	}
 	for _, t := range m.Tokens {
-		if c.tokens[t] == nil {
+		if c.pendingWrites[t] == nil {
 			c.fail("token", "token %d is answered that waits for nothing", t)
 		}
-		delete(c.tokens, t)
-		if c.lossy {
-			c.floor++ // it only shows progress now
+		delete(c.pendingWrites, t)
+		if c.mayHaveLostWrites {
+			c.readFloor++ // it only shows progress now
 		}
-		c.floor, c.lastAnswered = max(c.floor, int(m.Decree)), max(c.lastAnswered, t)
+		c.readFloor, c.lastAckedToken = max(c.readFloor, int(m.Decree)), max(c.lastAckedToken, t)
 	}
 }
 
-// rejected takes a refusal: with any error but a time-out the write has no effect and never will.
-func (c *Cluster) rejected(r *consensus.Reject) {
-	if c.tokens == nil {
+// noteRejected takes a refusal: with any error but a time-out the write has no effect and never will.
+func (c *Cluster) noteRejected(r *consensus.Reject) {
+	if c.pendingWrites == nil {
 		return
 	}
 	for _, t := range r.Tokens {
-		if c.tokens[t] == nil {
+		if c.pendingWrites[t] == nil {
 			c.fail("token", "token %d is refused that waits for nothing", t)
 		}
 		if r.Err != proto.ErrTimeout || plantedbug.Is(consensus.FinalTimeout) {
-			c.void[string(c.tokens[t])] = true
-			if slices.ContainsFunc(c.history, func(b []byte) bool { return bytes.Equal(b, c.tokens[t]) }) {
-				c.fail("token", "%q is refused with %v and is committed", c.tokens[t], r.Err)
+			c.refusedWrites[string(c.pendingWrites[t])] = true
+			if slices.ContainsFunc(c.committed, func(b []byte) bool { return bytes.Equal(b, c.pendingWrites[t]) }) {
+				c.fail("token", "%q is refused with %v and is committed", c.pendingWrites[t], r.Err)
 			}
 		}
-		delete(c.tokens, t)
+		delete(c.pendingWrites, t)
 	}
 }
 
@@ -113,37 +113,37 @@ func (c *Cluster) rejected(r *consensus.Reject) {
 // mutation, whatever happens to this node. So the ballot must be on its disk, unless the mutation
 // is already flushed to the store.
 func (c *Cluster) checkAcknowledgement(n *node, m *proto.ReplMessage) {
-	if c.past == nil || m.Type != proto.ReplPrepareAck && m.Type != proto.ReplLearnAck || int(m.Decree) <= n.flushed {
+	if c.configs == nil || m.Type != proto.ReplPrepareAck && m.Type != proto.ReplLearnAck || int(m.Decree) <= n.flushed {
 		return
 	}
-	if durable := n.durable(); durable < m.Ballot {
+	if durable := n.durableBallot(); durable < m.Ballot {
 		c.fail("vow", "%s acknowledges decree %d under ballot %d, and would know of ballot %d after a restart", n.name(), m.Decree, m.Ballot, durable)
 	}
 }
 
-// remembers checks that a ballot that a replica knows is on its disk, or on the way there.
-func (c *Cluster) remembers(n *node) {
-	if c.past == nil || n.replica == nil {
+// checkBallotPersisted checks that a ballot that a replica knows is on its disk, or on the way there.
+func (c *Cluster) checkBallotPersisted(n *node) {
+	if c.configs == nil || n.replica == nil {
 		return
 	}
-	if b := n.replica.Ballot(); b > n.claims.Newest() && b > n.durable() {
+	if b := n.replica.Ballot(); b > n.claims.Newest() && b > n.durableBallot() {
 		c.fail("vow", "%s knows of ballot %d, and has nobody write it down", n.name(), b)
 	}
 }
 
-// asked checks a request to meta: no take-over before the primary's leases have ended, no hand-over
+// checkAsk checks a request to meta: no take-over before the primary's leases have ended, no hand-over
 // with writes in flight, and no promotion of a learner that a restart could take back to a lower
 // ballot.
-func (c *Cluster) asked(n *node, a *consensus.Ask) {
-	if c.past == nil || a.Config.Ballot <= n.replica.Ballot() {
+func (c *Cluster) checkAsk(n *node, a *consensus.Ask) {
+	if c.configs == nil || a.Config.Ballot <= n.replica.Ballot() {
 		return
 	}
 	c.checkAccusation(n, a)
 	switch {
 	case a.Type == proto.CTUpgradeToSecondary:
-		l := c.nodes[index(a.Node)]
-		if !l.reborn && !l.rolledBack && l.replica != nil && len(l.log) > 0 && l.durable() < n.replica.Ballot() {
-			c.fail("vow", "%s wants %s promoted under ballot %d, which would know of ballot %d after a restart", n.name(), l.name(), n.replica.Ballot(), l.durable())
+		l := c.nodes[nodeIndex(a.Node)]
+		if !l.discardedReplica && !l.rolledBack && l.replica != nil && len(l.log) > 0 && l.durableBallot() < n.replica.Ballot() {
+			c.fail("vow", "%s wants %s promoted under ballot %d, which would know of ballot %d after a restart", n.name(), l.name(), n.replica.Ballot(), l.durableBallot())
 		}
 		return
 	case a.Type != proto.CTUpgradeToPrimary:
@@ -154,7 +154,7 @@ func (c *Cluster) asked(n *node, a *consensus.Ask) {
 		}
 		return
 	}
-	p := c.nodes[index(n.replica.Primary())]
+	p := c.nodes[nodeIndex(n.replica.Primary())]
 	if p != nil && !p.down && p.replica != nil && p.replica.Ballot() == n.replica.Ballot() && p.replica.MayRead(p.clock()) {
 		c.fail("accused", "%s asks for the place of %s, which may read", n.name(), p.name())
 	}
@@ -163,14 +163,14 @@ func (c *Cluster) asked(n *node, a *consensus.Ask) {
 // checkAccusation checks that no replica asks to remove a healthy node. A request is judged when it is first
 // made, not when it is repeated.
 func (c *Cluster) checkAccusation(n *node, a *consensus.Ask) {
-	again := n.wish.Type == a.Type && n.wish.Node == a.Node && n.wish.Config.Ballot == a.Config.Ballot
-	n.wish = *a
+	repeated := n.lastAsk.Type == a.Type && n.lastAsk.Node == a.Node && n.lastAsk.Config.Ballot == a.Config.Ballot
+	n.lastAsk = *a
 	blamed := a.Node
 	switch {
-	case again || n.replica.State().LogFailed || n.misled || n.stuckBallot || n.stuckLog:
+	case repeated || n.replica.State().LogFailed || n.gotFalseDeath || n.ballotStalled || n.logStalled:
 		return
 	case a.Type == proto.CTRemove:
-		if c.trouble != 0 || c.nodes[index(blamed)].trouble != 0 {
+		if c.lastFault != 0 || c.nodes[nodeIndex(blamed)].lastFault != 0 {
 			return // it was slow once, or to be removed, which may be remembered for long
 		}
 	case a.Type == proto.CTUpgradeToPrimary && a.Node == nodeID(n.id):
@@ -178,51 +178,51 @@ func (c *Cluster) checkAccusation(n *node, a *consensus.Ask) {
 	default:
 		return
 	}
-	if c.sound(c.nodes[index(blamed)]) {
+	if c.isHealthy(c.nodes[nodeIndex(blamed)]) {
 		c.fail("blame", "%s asks for %v of %s, which has been well for %v",
-			n.name(), a.Type, nodeName(blamed), soundTime)
+			n.name(), a.Type, nodeName(blamed), faultMemory)
 	}
 }
 
-// soundTime is how long after a fault nodes may still react to it.
-const soundTime = 4 * time.Second
+// faultMemory is how long after a fault nodes may still react to it.
+const faultMemory = 4 * time.Second
 
-// sound reports whether there is no reason to consider a node dead or slow.
-func (c *Cluster) sound(n *node) bool {
-	return n != nil && n.serves() && !n.stuckLog && !n.stuckBallot && !c.deaf && len(c.nets) == 0 &&
-		c.cut == [Size + 1][Size + 1]bool{} && c.now-max(c.trouble, n.trouble) > int64(soundTime)
+// isHealthy reports whether there is no reason to consider a node dead or slow.
+func (c *Cluster) isHealthy(n *node) bool {
+	return n != nil && n.isServing() && !n.logStalled && !n.ballotStalled && !c.metaPaused && len(c.delayRules) == 0 &&
+		c.cut == [MaxNodes + 1][MaxNodes + 1]bool{} && c.now-max(c.lastFault, n.lastFault) > int64(faultMemory)
 }
 
-// leads checks that a node leads only under a ballot that the register gave it.
-func (c *Cluster) leads(n *node) {
-	if n.replica.Role() != consensus.Primary || c.past == nil {
+// checkPrimary checks that a node leads only under a ballot that the register gave it.
+func (c *Cluster) checkPrimary(n *node) {
+	if n.replica.Role() != consensus.Primary || c.configs == nil {
 		return
 	}
 	b := n.replica.Ballot()
-	if i := slices.IndexFunc(c.past, func(p appointment) bool { return p.Ballot == b }); i < 0 || c.past[i].Primary != nodeID(n.id) {
+	if i := slices.IndexFunc(c.configs, func(p registeredConfig) bool { return p.Ballot == b }); i < 0 || c.configs[i].Primary != nodeID(n.id) {
 		c.fail("primary", "%s leads under ballot %d, which the register never gave it", n.name(), b)
-	} else if a := &c.past[i]; a.led != nil && a.led != n.fate {
+	} else if a := &c.configs[i]; a.servedBy != nil && a.servedBy != n.lifecycle {
 		c.fail("primary", "%s leads under ballot %d, under which an earlier replica has assigned decrees", n.name(), b)
 	} else {
-		a.led = n.fate
+		a.servedBy = n.lifecycle
 	}
 }
 
-// register makes a configuration the newest one.
-func (c *Cluster) register(to consensus.Config, by int, asker *driver.Life) {
-	c.reg = to
-	c.past = append(c.past, appointment{Config: to, by: by, asker: asker})
-	c.members()
+// setRegister makes a configuration the newest one.
+func (c *Cluster) setRegister(to consensus.Config, by int, asker *driver.Life) {
+	c.register = to
+	c.configs = append(c.configs, registeredConfig{Config: to, askerNode: by, asker: asker})
+	c.checkMembers()
 }
 
-// replaced checks a node that answers reads against the register. Normally a replaced primary
+// checkNotReplaced checks a node that answers reads against the register. Normally a replaced primary
 // answers none, because its leases have ended before a take-over is requested. The exception: the
 // requesting replica closes or dies, and its successor on that node, unaware of the request,
 // confirms the old primary.
-func (c *Cluster) replaced(n *node, under proto.Ballot) {
-	for _, a := range c.past {
+func (c *Cluster) checkNotReplaced(n *node, under proto.Ballot) {
+	for _, a := range c.configs {
 		if a.Ballot > under && a.Primary != nodeID(n.id) {
-			if a.asker != nil && c.nodes[a.by].fate == a.asker {
+			if a.asker != nil && c.nodes[a.askerNode].lifecycle == a.asker {
 				c.fail("replaced", "%s answers reads under ballot %d; ballot %d has replaced it", n.name(), under, a.Ballot)
 			}
 			return
@@ -230,61 +230,61 @@ func (c *Cluster) replaced(n *node, under proto.Ballot) {
 	}
 }
 
-// members checks the condition that lets any member become primary: every committed mutation is on
+// checkMembers checks the condition that lets any member become primary: every committed mutation is on
 // its disk.
-func (c *Cluster) members() {
-	if c.past == nil || c.lossy || c.reg.Primary.IsZero() {
+func (c *Cluster) checkMembers() {
+	if c.configs == nil || c.mayHaveLostWrites || c.register.Primary.IsZero() {
 		return
 	}
-	c.member(c.reg.Primary)
-	for _, m := range c.reg.Secondaries {
-		c.member(m)
+	c.checkMember(c.register.Primary)
+	for _, m := range c.register.Secondaries {
+		c.checkMember(m)
 	}
 }
 
-// member compares what a restart of a node would find with the history.
-func (c *Cluster) member(m proto.NodeID) {
-	n := c.nodes[index(m)]
-	if n == nil || n.rolledBack || n.failed() || n.lost != nil || len(n.installs) > 0 || n.fate != nil && n.fate.Replaces() {
+// checkMember compares what a restart of a node would find with the history.
+func (c *Cluster) checkMember(m proto.NodeID) {
+	n := c.nodes[nodeIndex(m)]
+	if n == nil || n.rolledBack || n.hasFailed() || n.unmounted != nil || len(n.installs) > 0 || n.lifecycle != nil && n.lifecycle.Replaces() {
 		return
 	}
 	have := n.flushed
-	tail, _, err := driver.Join(proto.Decree(n.flushed), n.kept, n.log[n.stored(n.log):])
+	tail, _, err := driver.Join(proto.Decree(n.flushed), n.keptRecords, n.log[n.countFlushed(n.log):])
 	for i := range tail {
-		if err != nil || have == len(c.history) || !bytes.Equal(tail[i].Batch, c.history[have]) {
+		if err != nil || have == len(c.committed) || !bytes.Equal(tail[i].Batch, c.committed[have]) {
 			break
 		}
 		have++
 	}
-	if have < len(c.history) {
-		c.fail("member", "decree %d is committed as %q; member %s of ballot %d does not have it on its disk", have+1, c.history[have], n.name(), c.reg.Ballot)
+	if have < len(c.committed) {
+		c.fail("member", "decree %d is committed as %q; member %s of ballot %d does not have it on its disk", have+1, c.committed[have], n.name(), c.register.Ballot)
 	}
 }
 
-// reads lets every node that may read do so, and compares what it shows with what was acknowledged
+// checkReads lets every node that may read do so, and compares what it shows with what was acknowledged
 // and read before.
-func (c *Cluster) reads() {
+func (c *Cluster) checkReads() {
 	for _, n := range c.nodes {
-		if n == nil || !n.serves() || !n.answers() {
+		if n == nil || !n.isServing() || !n.answersReads() {
 			continue
 		}
 		shows := len(n.applied)
 		if plantedbug.Is(consensus.ReadUnsettled) {
-			shows = n.shown
+			shows = n.appliedAtRoundStart
 		}
-		if shows < c.floor {
-			c.fail("read", "%s answers reads at decree %d, decree %d was shown or acknowledged before", n.name(), shows, c.floor)
+		if shows < c.readFloor {
+			c.fail("read", "%s answers reads at decree %d, decree %d was shown or acknowledged before", n.name(), shows, c.readFloor)
 		}
 		if !n.offBranch { // a former primary may show lost writes until its lease ends
-			c.floor = max(c.floor, shows)
+			c.readFloor = max(c.readFloor, shows)
 		}
 		s := n.replica.State()
-		if n.heard > s.Config.Ballot {
-			c.fail("heard", "%s answers reads under ballot %d and has heard of ballot %d", n.name(), s.Config.Ballot, n.heard)
+		if n.heardBallot > s.Config.Ballot {
+			c.fail("heard", "%s answers reads under ballot %d and has heard of ballot %d", n.name(), s.Config.Ballot, n.heardBallot)
 		}
-		c.replaced(n, s.Config.Ballot)
+		c.checkNotReplaced(n, s.Config.Ballot)
 		for _, o := range c.nodes {
-			if o == nil || o.down || o.replica == nil || !o.fate.Open() || o == n || o.replica.Role() != consensus.Primary || o.replica.Ballot() <= s.Config.Ballot {
+			if o == nil || o.down || o.replica == nil || !o.lifecycle.Open() || o == n || o.replica.Role() != consensus.Primary || o.replica.Ballot() <= s.Config.Ballot {
 				continue
 			}
 			if os := o.replica.State(); !os.Holding {
@@ -293,42 +293,42 @@ func (c *Cluster) reads() {
 		}
 		for _, m := range s.Config.Secondaries {
 			// The grantor must not consider a lease over while its holder still reads.
-			if o := c.nodes[index(m)]; o != nil && !o.down && o.leases.Expired(nodeID(n.id), o.clock()) {
+			if o := c.nodes[nodeIndex(m)]; o != nil && !o.down && o.leases.Expired(nodeID(n.id), o.clock()) {
 				c.fail("lease", "%s answers reads; the grace that secondary %s gave it is over", n.name(), o.name())
 			}
 		}
 	}
 }
 
-// answers reports whether a node answers the reads that end now.
-func (n *node) answers() bool {
-	before := n.mayRead
-	n.mayRead = n.replica.MayRead(n.clock())
+// answersReads reports whether a node answers the reads that end now.
+func (n *node) answersReads() bool {
+	before := n.couldRead
+	n.couldRead = n.replica.MayRead(n.clock())
 	switch {
 	case plantedbug.Is(consensus.JudgeReadFirst):
 		return before
 	case plantedbug.Is(consensus.OldClock):
-		return n.replica.MayRead(n.last)
+		return n.replica.MayRead(n.lastStepAt)
 	}
-	return n.mayRead
+	return n.couldRead
 }
 
-// released checks that the log has been told to forget a replica that will never flush again.
+// checkLogReleased checks that the log has been told to forget a replica that will never flush again.
 // Otherwise its records would hold their segments, and the log would fill up for all partitions.
-func (c *Cluster) released(n *node, what string) {
-	if c.past != nil && len(n.held()) > 0 {
+func (c *Cluster) checkLogReleased(n *node, what string) {
+	if c.configs != nil && len(n.liveRecords()) > 0 {
 		c.fail("task", "the replica of %s has %s, and the log still holds records for it", n.name(), what)
 	}
 }
 
-// rest returns why the group is not stable with this many members, or "".
-func (c *Cluster) rest(members int) string {
-	if 1+len(c.reg.Secondaries) < members {
-		return fmt.Sprintf("%d members of %d", 1+len(c.reg.Secondaries), members)
+// whyUnsettled returns why the group is not stable with this many members, or "".
+func (c *Cluster) whyUnsettled(members int) string {
+	if 1+len(c.register.Secondaries) < members {
+		return fmt.Sprintf("%d members of %d", 1+len(c.register.Secondaries), members)
 	}
-	p := c.nodes[index(c.reg.Primary)]
-	if !p.serves() || p.replica.Role() != consensus.Primary || p.replica.Ballot() != c.reg.Ballot || !p.replica.MayRead(p.clock()) {
-		return fmt.Sprintf("%s, the primary of ballot %d, may not read", p.name(), c.reg.Ballot)
+	p := c.nodes[nodeIndex(c.register.Primary)]
+	if !p.isServing() || p.replica.Role() != consensus.Primary || p.replica.Ballot() != c.register.Ballot || !p.replica.MayRead(p.clock()) {
+		return fmt.Sprintf("%s, the primary of ballot %d, may not read", p.name(), c.register.Ballot)
 	}
 	if d := p.replica.Committed(); d != p.replica.Prepared() {
 		return fmt.Sprintf("%s has committed %d of %d", p.name(), d, p.replica.Prepared())
@@ -338,18 +338,18 @@ func (c *Cluster) rest(members int) string {
 			return fmt.Sprintf("%s pins its log for %s, which does not learn", p.name(), c.nodes[l].name())
 		}
 	}
-	for _, m := range c.reg.Secondaries {
-		s := c.nodes[index(m)]
-		if !s.serves() || s.replica.Role() != consensus.Secondary || s.replica.Ballot() != c.reg.Ballot ||
+	for _, m := range c.register.Secondaries {
+		s := c.nodes[nodeIndex(m)]
+		if !s.isServing() || s.replica.Role() != consensus.Secondary || s.replica.Ballot() != c.register.Ballot ||
 			s.replica.Committed() != p.replica.Committed() {
-			return fmt.Sprintf("%s does not follow %s up to decree %d under ballot %d", s.name(), p.name(), p.replica.Committed(), c.reg.Ballot)
+			return fmt.Sprintf("%s does not follow %s up to decree %d under ballot %d", s.name(), p.name(), p.replica.Committed(), c.register.Ballot)
 		}
-		if common(s.applied, p.applied) < len(p.applied) {
+		if commonPrefix(s.applied, p.applied) < len(p.applied) {
 			return fmt.Sprintf("%s has applied other writes than %s", s.name(), p.name())
 		}
 		// A replica that closed before it had stored them gets them with the next ballot or lease term.
 		for _, at := range p.replica.Lineage().Resumed {
-			if !s.reopened && !slices.Equal(s.lineage.Resumed.With(at), s.lineage.Resumed) {
+			if !s.closedReplica && !slices.Equal(s.lineage.Resumed.With(at), s.lineage.Resumed) {
 				return fmt.Sprintf("%s has not stored the resumption %v of its primary", s.name(), at)
 			}
 		}

@@ -11,156 +11,158 @@ import (
 
 // node is a machine with its disks, and the process on it.
 type node struct {
-	c         *Cluster
-	id        int
-	leases    *consensus.Leases
-	effects   consensus.Effects     // of its newest step
-	beacons   []consensus.LeaseSend // memory for the next ones
-	down      bool
-	paused    bool
-	since     int64      // when it was paused
-	inbox     []envelope // what came since
-	base      int64      // of its clock
-	pace      int64      // of its clock, in twelfths
-	life      uint64
-	risen     int64 // when it was started again
-	restarted bool  // this is not its first process
-	finalized bool  // it knows that the cluster version allows checksums
-	reopened  bool  // this process has closed a replica
-	misled    bool  // this process was wrongly told that a node had died
-	trouble   int64 // time of the last fault
+	c                *Cluster
+	id               int
+	leases           *consensus.Leases
+	effects          consensus.Effects     // of its newest step
+	beacons          []consensus.LeaseSend // memory for the next ones
+	down             bool
+	paused           bool
+	pausedAt         int64      // when it was paused
+	inbox            []envelope // what came since
+	clockOffset      int64      // of its clock
+	clockDrift       int64      // of its clock, in twelfths
+	processID        uint64
+	restartedAt      int64 // when it was started again
+	restarted        bool  // this is not its first process
+	checksumsEnabled bool  // it knows that the cluster version allows checksums
+	closedReplica    bool  // this process has closed a replica
+	gotFalseDeath    bool  // this process was wrongly told that a node had died
+	lastFault        int64 // time of the last fault
 
-	files                        // of its replica
-	lost    *files               // on a disk that is missing; nil: none is
-	mounts  bool                 // the missing disk is coming back
-	wal     *wal                 // nil in most histories
-	log     []consensus.Mutation // as on disk, in order of decree
-	pending []consensus.Mutation // appended, on its way to the disk; decree 0: what came before is forgotten
-	writing int                  // so many of them belong to the write under way
-	took    uint64               // rounds that it has taken
-	reborn  bool                 // it has discarded a replica before
-	mixed   bool                 // it did so while the disk of an older one was missing, which the log may not match
-	store   int                  // counts the replacements of the store
-	stamp   int64                // of scripts' writes
-	former  consensus.Promises   // of the replica that the process had before
+	files                                 // of its replica
+	unmounted        *files               // on a disk that is missing; nil: none is
+	mountPending     bool                 // the missing disk is coming back
+	wal              *wal                 // nil in most histories
+	log              []consensus.Mutation // as on disk, in order of decree
+	pending          []consensus.Mutation // appended, on its way to the disk; decree 0: what came before is forgotten
+	recordsInWrite   int                  // so many of them belong to the write under way
+	writeRounds      uint64               // rounds that it has taken
+	discardedReplica bool                 // it has discarded a replica before
+	logMayMismatch   bool                 // it did so while the disk of an older one was missing, which the log may not match
+	storeGeneration  int                  // counts the replacements of the store
+	scriptTimestamp  int64                // of scripts' writes
+	formerPromises   consensus.Promises   // of the replica that the process had before
 
-	stuckLog, stuckBallot bool // these disk operations never complete
-	full                  bool // it has no room
-	scratch               bool // the next step of a task fails
-	badShips, badInstalls int  // so many checkpoints cannot be made, or fetched
-	due                   bool // the driver has asked for the next step of the task
+	logStalled, ballotStalled   bool // these disk operations never complete
+	diskFull                    bool // it has no room
+	failNextStep                bool // the next step of a task fails
+	sendsToFail, installsToFail int  // so many checkpoints cannot be made, or fetched
+	stepPending                 bool // the driver has asked for the next step of the task
 
-	image *image               // the newest snapshot of its disks
-	saved []consensus.Mutation // for an operator, outside the replica's directory
+	lastSnapshot   *diskImage           // the newest snapshot of its disks
+	savedUndecided []consensus.Mutation // for an operator, outside the replica's directory
 
-	partition
-	standing uint64
+	replicaState
+	leaseStanding uint64
 }
 
 // files are the contents of a replica's directory.
 type files struct {
-	there   bool
-	ballot  proto.Ballot
-	applied [][]byte // the store, by decree from 1; what is not flushed goes with the process
-	flushed int
-	kept    []consensus.Mutation // beside the store
-	lineage proto.Lineage
+	hasFiles    bool
+	ballot      proto.Ballot
+	applied     [][]byte // the store, by decree from 1; what is not flushed goes with the process
+	flushed     int
+	keptRecords []consensus.Mutation // beside the store
+	lineage     proto.Lineage
 
 	rolledBack bool // they may lack what was acknowledged, and the replica has not made up for it
 	offBranch  bool // the history forked, and the replica has not joined the new branch
 }
 
-// partition is a process's volatile state of its replica.
-type partition struct {
-	fate    *driver.Life // nil: there is none
-	claims  driver.Claims
-	replica *consensus.Replica // nil when its store is not open
-	last    int64              // time of its newest step
-	led     bool               // it was primary when that step began
-	shown   int                // decrees that were applied when it last did its work
-	mayRead bool               // as it was when the reads began that end now
-	heard   proto.Ballot       // in messages
-	wish    consensus.Ask      // its last request to meta
+// replicaState is a process's volatile state of its replica.
+type replicaState struct {
+	lifecycle           *driver.Life // nil: there is none
+	claims              driver.Claims
+	replica             *consensus.Replica // nil when its store is not open
+	lastStepAt          int64              // time of its newest step
+	wasPrimary          bool               // it was primary when that step began
+	appliedAtRoundStart int                // decrees that were applied when it last did its work
+	couldRead           bool               // as it was when the reads began that end now
+	heardBallot         proto.Ballot       // in messages
+	lastAsk             consensus.Ask      // its last request to meta
 
-	record         proto.Ballot         // on its way to the disk
-	recordLineage  proto.Lineage        // with it
-	undecided      []consensus.Mutation // on their way to the disk
-	quarantined    bool                 // its directory is to be kept when it has closed
-	discardedEarly bool                 // its discard was ordered before the history forked
-	again          consensus.Config     // a configuration that arrived while it was closing
-	invited        *envelope            // an invitation that waits until it is open
-	tail           []consensus.Mutation // records to append to the log again
-	copied         [][]byte             // the store, on another disk
-	checkpoint     [][]byte             // of another node
-	uses           []use
-	unneeded       int64 // since when no configuration names it
-	scanning       bool  // a client's scanner is open on the store, which does not count as a use
-	placed         bool  // the move under way has tried to put the copy in place
+	pendingBallot       proto.Ballot         // on its way to the disk
+	pendingLineage      proto.Lineage        // with it
+	pendingUndecided    []consensus.Mutation // on their way to the disk
+	quarantineOnClose   bool                 // its directory is to be kept when it has closed
+	discardedBeforeFork bool                 // its discard was ordered before the history forked
+	deferredConfig      consensus.Config     // a configuration that arrived while it was closing
+	deferredInvite      *envelope            // an invitation that waits until it is open
+	toReappend          []consensus.Mutation // records to append to the log again
+	storeCopy           [][]byte             // the store, on another disk
+	checkpoint          [][]byte             // of another node
+	uses                []storeUse
+	unneededSince       int64 // since when no configuration names it
+	scanning            bool  // a client's scanner is open on the store, which does not count as a use
+	triedPlaceCopy      bool  // the move under way has tried to put the copy in place
 
 	// What meta has been told.
 	reportedFailure  bool
 	reportedLearners int
 
-	pinned [Size]bool // learners for which the log is pinned
+	pinned [MaxNodes]bool // learners for which the log is pinned
 
-	reads    []consensus.ReadLog
-	ships    []proto.NodeID
-	installs []consensus.Install
-	ready    int // the beat in which the newest has arrived
+	logReads           []consensus.ReadLog
+	checkpointRequests []proto.NodeID
+	installs           []consensus.Install
+	installTick        int // the beat in which the newest has arrived
 }
 
-// serves reports whether the replica is in service.
-func (n *node) serves() bool { return n.fate != nil && n.fate.Open() && !n.down && !n.paused }
+// isServing reports whether the replica is in service.
+func (n *node) isServing() bool {
+	return n.lifecycle != nil && n.lifecycle.Open() && !n.down && !n.paused
+}
 
-func (n *node) failed() bool { return n.fate != nil && n.fate.Failed() }
+func (n *node) hasFailed() bool { return n.lifecycle != nil && n.lifecycle.Failed() }
 
 var timing = consensus.DefaultTiming()
 
 // start starts a process from the state on disk.
 func (n *node) start() {
 	c := n.c
-	c.lives++
-	n.life, n.restarted = c.lives, n.life != 0
-	n.leases = consensus.NewLeases(nodeID(n.id), c.lives, timing, n.clock())
-	all := make([]proto.NodeID, 0, Size)
-	c.each(func(m *node) { all = append(all, nodeID(m.id)) })
-	c.each(func(m *node) {
+	c.lastProcessID++
+	n.processID, n.restarted = c.lastProcessID, n.processID != 0
+	n.leases = consensus.NewLeases(nodeID(n.id), c.lastProcessID, timing, n.clock())
+	all := make([]proto.NodeID, 0, MaxNodes)
+	c.eachNode(func(m *node) { all = append(all, nodeID(m.id)) })
+	c.eachNode(func(m *node) {
 		if m == n || m.leases != nil && !m.down && len(m.leases.Nodes()) != len(all)-1 {
 			m.leases.Watch(all, m.clock())
 		}
 	})
 	switch {
-	case !c.real:
+	case !c.realLogs:
 	case n.wal == nil:
-		n.format()
+		n.formatWAL()
 	case !n.down:
-		n.crash(0) // it is ended to start again
+		n.crashWAL(0) // it is ended to start again
 	}
-	n.down, n.paused, n.standing, n.misled, n.reopened = false, false, 0, false, false
-	n.partition, n.former = partition{}, consensus.Promises{}
-	n.pending, n.writing = n.pending[:0], 0
-	n.recall()
+	n.down, n.paused, n.leaseStanding, n.gotFalseDeath, n.closedReplica = false, false, 0, false, false
+	n.replicaState, n.formerPromises = replicaState{}, consensus.Promises{}
+	n.pending, n.recordsInWrite = n.pending[:0], 0
+	n.recoverReplica()
 }
 
-func (n *node) step(ev *consensus.Event) {
-	if !n.serves() {
+func (n *node) handleEvent(ev *consensus.Event) {
+	if !n.isServing() {
 		return
 	}
-	ev.Now, n.last, n.led = n.clock(), n.clock(), n.replica.Role() == consensus.Primary
+	ev.Now, n.lastStepAt, n.wasPrimary = n.clock(), n.clock(), n.replica.Role() == consensus.Primary
 	if !n.effects.None() { // most steps bring nothing about
 		n.effects.Reset()
 	}
 	n.replica.Step(ev, &n.effects)
 	if !n.effects.None() {
-		n.carryOut(&n.effects)
+		n.applyEffects(&n.effects)
 	}
-	n.c.remembers(n)
+	n.c.checkBallotPersisted(n)
 	if n.rolledBack && n.replica != nil && n.replica.State().Trusted {
 		n.rolledBack = false
 	}
 }
 
-func (n *node) carryOut(e *consensus.Effects) {
+func (n *node) applyEffects(e *consensus.Effects) {
 	c := n.c
 	if e.Persist > 0 {
 		c.printf("%s: persist ballot %d\n", n.name(), e.Persist)
@@ -170,11 +172,11 @@ func (n *node) carryOut(e *consensus.Effects) {
 		n.claims.Amend()
 	}
 	if len(e.SaveUndecided) > 0 {
-		n.fate.Enter()
-		n.undecided = e.SaveUndecided
+		n.lifecycle.Enter()
+		n.pendingUndecided = e.SaveUndecided
 	}
 	if e.StateChanged {
-		c.resumes(n)
+		c.checkRoleChange(n)
 	}
 	for i := range e.Append {
 		m := e.Append[i]
@@ -185,7 +187,7 @@ func (n *node) carryOut(e *consensus.Effects) {
 		c.noteAppend(n, &m)
 		n.append(&m)
 		if plantedbug.Is(consensus.SyncSavedEarly) {
-			c.mail = append(c.mail, envelope{from: n.id, to: n.id, kind: Saved, life: n.life, m: proto.ReplMessage{Ballot: m.Ballot, Decree: m.Decree}})
+			c.inFlight = append(c.inFlight, envelope{from: n.id, to: n.id, kind: LogSynced, processID: n.processID, msg: proto.ReplMessage{Ballot: m.Ballot, Decree: m.Decree}})
 		}
 	}
 	for i := range e.Commit {
@@ -195,15 +197,15 @@ func (n *node) carryOut(e *consensus.Effects) {
 		if !c.quiet {
 			c.printf("%s: reject%s %v\n", n.name(), tokenText(r.Tokens), r.Err)
 		}
-		c.rejected(&r)
+		c.noteRejected(&r)
 	}
 	for i := range e.Sends {
 		n.send(&e.Sends[i])
 	}
 	for i := range e.Asks {
-		n.ask(&e.Asks[i])
+		n.sendAsk(&e.Asks[i])
 	}
-	n.teach(e)
+	n.applyLearningEffects(e)
 	if e.StateChanged || e.LearnersChanged {
 		n.reportedLearners = len(n.replica.State().Learners)
 	}
@@ -212,11 +214,11 @@ func (n *node) carryOut(e *consensus.Effects) {
 			s := n.replica.State()
 			c.printf("%s: is %v of %s\n", n.name(), n.replica.Role(), configText(&s.Config))
 		}
-		c.leads(n)
+		c.checkPrimary(n)
 	}
 	if e.Quarantine != "" {
-		c.quarantines(n, e.Quarantine)
-		n.fate.Quarantine(e.Quarantine)
+		c.checkQuarantine(n, e.Quarantine)
+		n.lifecycle.Quarantine(e.Quarantine)
 		n.Failed()
 	}
 }
@@ -233,119 +235,119 @@ func (n *node) commit(m *consensus.Mutation) {
 		c.fail("install", "%s commits %d while its store is replaced", n.name(), m.Decree)
 	}
 	// The message that deposes a primary may first release it from a promise, and so let it commit.
-	asPrimary := n.replica.Role() == consensus.Primary || n.led
-	if c.past != nil && n.ballot < n.replica.Ballot() && !asPrimary {
+	asPrimary := n.replica.Role() == consensus.Primary || n.wasPrimary
+	if c.configs != nil && n.ballot < n.replica.Ballot() && !asPrimary {
 		c.fail("vow", "%s applies decree %d under ballot %d, which a flush would make it forget", n.name(), m.Decree, n.replica.Ballot())
 	}
 	n.applied = append(n.applied, m.Batch)
-	c.committed(n, m.Decree, m.Batch)
+	c.checkCommit(n, m.Decree, m.Batch)
 	c.checkHolders(n, m.Batch)
-	c.answered(n, m)
+	c.noteAcknowledged(n, m)
 }
 
 func (n *node) send(s *consensus.Send) {
 	c := n.c
-	m := envelope{from: n.id, to: index(s.To), kind: Kind(s.Message.Type), m: s.Message}
-	c.checkAcknowledgement(n, &m.m)
-	c.learns(n, &m.m)
-	if m.m.HasChecksum && !c.finalized {
+	m := envelope{from: n.id, to: nodeIndex(s.To), kind: Kind(s.Message.Type), msg: s.Message}
+	c.checkAcknowledgement(n, &m.msg)
+	c.checkLearnRequest(n, &m.msg)
+	if m.msg.HasChecksum && !c.checksumsAllowed {
 		c.fail("version", "%s sends a checksum, which an old release cannot parse", n.name())
 	}
-	switch named := m.m.Secondaries; { // the replica will change them; those of the register stay
+	switch named := m.msg.Secondaries; { // the replica will change them; those of the register stay
 	case len(named) == 0:
-	case slices.Equal(named, c.reg.Secondaries):
-		m.m.Secondaries = c.reg.Secondaries
+	case slices.Equal(named, c.register.Secondaries):
+		m.msg.Secondaries = c.register.Secondaries
 	default:
-		m.m.Secondaries = slices.Clone(named)
+		m.msg.Secondaries = slices.Clone(named)
 	}
 	if !c.quiet {
 		c.printf("%s\n", m.String())
 	}
 	if plantedbug.Is(consensus.EncodeLate) {
-		m.raw = &s.Message
+		m.unencoded = &s.Message
 	}
 	c.post(&m)
 }
 
-func (n *node) ask(a *consensus.Ask) {
+func (n *node) sendAsk(a *consensus.Ask) {
 	ask := *a
 	if !n.c.quiet {
 		n.c.printf("%s: ask %v %s %s\n", n.name(), a.Type, nodeName(a.Node), configText(&a.Config))
 	}
-	n.c.asked(n, &ask)
-	n.c.post(&envelope{from: n.id, to: meta, kind: Ask, ask: &ask, asker: n.fate})
+	n.c.checkAsk(n, &ask)
+	n.c.post(&envelope{from: n.id, to: meta, kind: Ask, ask: &ask, asker: n.lifecycle})
 }
 
-// teach handles the effects that concern learning, as a primary and as a learner.
-func (n *node) teach(e *consensus.Effects) {
+// applyLearningEffects handles the effects that concern learning, as a primary and as a learner.
+func (n *node) applyLearningEffects(e *consensus.Effects) {
 	c := n.c
 	for _, q := range e.ReadLog {
 		c.printf("%s: read log %d..%d for %s\n", n.name(), q.From, q.To, nodeName(q.Learner))
 	}
-	n.reads = append(n.reads, e.ReadLog...)
+	n.logReads = append(n.logReads, e.ReadLog...)
 	for _, s := range e.SendCheckpoint {
 		c.printf("%s: checkpoint for %s\n", n.name(), nodeName(s.Learner))
-		n.ships, n.pinned[index(s.Learner)] = append(n.ships, s.Learner), true
+		n.checkpointRequests, n.pinned[nodeIndex(s.Learner)] = append(n.checkpointRequests, s.Learner), true
 	}
 	for _, i := range e.Install {
 		c.printf("%s: install checkpoint %d from %s\n", n.name(), i.Decree, nodeName(i.From))
 	}
 	if len(e.Install) > 0 {
-		n.installs, n.ready = append(n.installs, e.Install...), c.beats+1<<(c.beats%4)
+		n.installs, n.installTick = append(n.installs, e.Install...), c.ticks+1<<(c.ticks%4)
 	}
 	for _, l := range e.Release {
 		c.printf("%s: release %s\n", n.name(), nodeName(l))
-		n.pinned[index(l)] = false
+		n.pinned[nodeIndex(l)] = false
 	}
 }
 
-// missed tells a node that the process of another one is gone. It asks all others for a sign of
+// handleDeathNotice tells a node that the process of another one is gone. It asks all others for a sign of
 // life.
-func (n *node) missed(who int) {
-	if n.down || n.paused || who == n.id {
+func (n *node) handleDeathNotice(peer int) {
+	if n.down || n.paused || peer == n.id {
 		return
 	}
-	n.leases.Died(nodeID(who), n.clock())
-	n.beacon()
+	n.leases.Died(nodeID(peer), n.clock())
+	n.sendBeacons()
 	n.tick()
 }
 
-func (n *node) beacon() {
+func (n *node) sendBeacons() {
 	n.beacons = n.leases.Beacon(n.clock(), n.beacons[:0])
 	for i := range n.beacons {
 		b := &n.beacons[i]
-		n.c.sendLease(n.id, index(b.To), Beacon, &b.Message)
+		n.c.sendLease(n.id, nodeIndex(b.To), Beacon, &b.Message)
 	}
 }
 
 // tick skips a calm replica while the leases are unchanged, as drivers do. Every fourth time it
 // ticks anyway, to check that the tick has no effect.
 func (n *node) tick() {
-	if !n.serves() {
+	if !n.isServing() {
 		return
 	}
 	standing := n.leases.Standing(n.clock())
 	spare := plantedbug.Is(consensus.SpareTicks)
-	calm := (standing == n.standing || spare) && n.replica.Calm()
-	n.standing = standing
-	if calm && (n.c.beats%4 != 0 || spare) {
+	calm := (standing == n.leaseStanding || spare) && n.replica.Calm()
+	n.leaseStanding = standing
+	if calm && (n.c.ticks%4 != 0 || spare) {
 		return
 	}
-	n.step(&consensus.Event{Kind: consensus.EventTick})
+	n.handleEvent(&consensus.Event{Kind: consensus.EventTick})
 	if calm && !n.effects.None() {
 		n.c.fail("calm", "%s was calm, and a tick brought %+v", n.name(), n.effects)
 	}
 }
 
-// rest closes a replica that no configuration has named for a while, in the histories that discard
+// closeIfUnneeded closes a replica that no configuration has named for a while, in the histories that discard
 // such replicas; see discard.
-func (n *node) rest() {
+func (n *node) closeIfUnneeded() {
 	switch {
-	case !n.c.tidy || !n.serves() || !n.claims.Unneeded(n.fate, n.replica):
-		n.unneeded = 0
-	case n.unneeded == 0:
-		n.unneeded = n.c.now
-	case n.c.now-n.unneeded > int64(timing.Grace):
+	case !n.c.discardUnneeded || !n.isServing() || !n.claims.Unneeded(n.lifecycle, n.replica):
+		n.unneededSince = 0
+	case n.unneededSince == 0:
+		n.unneededSince = n.c.now
+	case n.c.now-n.unneededSince > int64(timing.Grace):
 		n.close()
 	}
 }

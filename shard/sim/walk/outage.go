@@ -24,10 +24,10 @@ const (
 	BadCheckpoints        // the primary cannot make its first checkpoints
 	LostMessages          // the first messages of one kind of a rebuild are lost
 	RolledBack            // members restart with less than they had, while all others run
-	outages
+	numOutages
 )
 
-var outageNames = [outages]string{
+var outageNames = [numOutages]string{
 	"none", "stay-down", "hung-secondary", "slow-secondary", "isolated", "dead-learner", "hung-learner",
 	"bad-learner", "bad-checkpoints", "lost-messages", "rolled-back",
 }
@@ -43,48 +43,50 @@ func (c *Cluster) finish(p *Plan) {
 	if p.Outage == StayDown {
 		c.stayDown()
 	}
-	c.end(p.Bury, p.Load)
+	c.healAndSettle(p.DeadNode, p.KeepWriting)
 	if p.Outage <= StayDown {
 		return
 	}
 	// Meta may refuse an ask for ever, for example the promotion of a learner that is not needed.
-	if c.failure != nil || !c.settled() || len(c.reg.Secondaries) == 0 {
+	if c.failure != nil || !c.isSettled() || len(c.register.Secondaries) == 0 {
 		return
 	}
 	c.printf("== outage %v\n", p.Outage)
-	c.orderly = true
-	victim := c.nodes[index(c.reg.Secondaries[p.Victim%len(c.reg.Secondaries)])]
-	c.trouble = c.now
+	c.limitLearners = true
+	victim := c.nodes[nodeIndex(c.register.Secondaries[p.Variant%len(c.register.Secondaries)])]
+	c.lastFault = c.now
 	switch p.Outage {
 	case HungSecondary:
-		c.hungSecondary(victim, p.Victim%2 == 0)
+		c.hangSecondary(victim, p.Variant%2 == 0)
 	case SlowSecondary:
-		c.slowSecondary(victim)
-		c.probation(victim, p.Victim)
+		c.slowDownSecondary(victim)
+		c.runProbation(victim, p.Variant)
 	case Isolated:
-		if p.Victim%2 == 0 {
+		if p.Variant%2 == 0 {
 			victim = c.primary()
 		}
 		c.isolate(victim)
 	case RolledBack:
-		c.restoreMembers(p.Victim)
+		c.restoreMembers(p.Variant)
 	default:
-		c.disturbRebuild(p.Outage, victim, p.Victim)
+		c.disturbRebuild(p.Outage, victim, p.Variant)
 	}
 }
 
-func (c *Cluster) primary() *node { return c.nodes[index(c.reg.Primary)] }
+func (c *Cluster) primary() *node { return c.nodes[nodeIndex(c.register.Primary)] }
 
-// settled reports whether the group is at rest and no replica waits for meta.
-func (c *Cluster) settled() bool {
+// isSettled reports whether the group is at rest and no replica waits for meta.
+func (c *Cluster) isSettled() bool {
 	asking := false
-	c.each(func(n *node) { asking = asking || n.serves() && c.reg.Has(nodeID(n.id)) && n.replica.State().Asking })
-	return !asking && c.rest(c.want) == ""
+	c.eachNode(func(n *node) {
+		asking = asking || n.isServing() && c.register.Has(nodeID(n.id)) && n.replica.State().Asking
+	})
+	return !asking && c.whyUnsettled(c.wantMembers) == ""
 }
 
-// running counts the nodes that are neither down nor paused.
-func (c *Cluster) running() (count int) {
-	c.each(func(n *node) {
+// countRunning counts the nodes that are neither down nor paused.
+func (c *Cluster) countRunning() (count int) {
+	c.eachNode(func(n *node) {
 		if !n.down && !n.paused {
 			count++
 		}
@@ -93,41 +95,41 @@ func (c *Cluster) running() (count int) {
 }
 
 // expect lets time pass until done holds, and fails with the description what after limit.
-func (c *Cluster) expect(what string, limit time.Duration, done func() bool) {
-	for from := c.now; c.failure == nil && !done(); c.reads() {
+func (c *Cluster) expect(goal string, limit time.Duration, done func() bool) {
+	for from := c.now; c.failure == nil && !done(); c.checkReads() {
 		if c.now-from > int64(limit) {
-			c.fail("progress", "%s: not within %v; the register is %s", what, limit, configText(&c.reg))
+			c.fail("progress", "%s: not within %v; the register is %s", goal, limit, configText(&c.register))
 		}
-		c.live(250 * time.Millisecond)
+		c.runFor(250 * time.Millisecond)
 	}
 }
 
 // expectWrite demands that a write which is made from now on is acknowledged.
-func (c *Cluster) expectWrite(what string, limit time.Duration) {
-	c.expect(what, limit, c.writer())
+func (c *Cluster) expectWrite(goal string, limit time.Duration) {
+	c.expect(goal, limit, c.writeUntilAcknowledged())
 }
 
-// writer returns a condition that makes a write each time, until one of its writes is acknowledged.
-func (c *Cluster) writer() func() bool {
-	first := c.serial
+// writeUntilAcknowledged returns a condition that makes a write each time, until one of its writes is acknowledged.
+func (c *Cluster) writeUntilAcknowledged() func() bool {
+	first := c.lastToken
 	return func() bool {
-		if c.lastAnswered > first {
+		if c.lastAckedToken > first {
 			return true
 		}
-		c.primary().write1()
+		c.primary().proposeWrite()
 		return false
 	}
 }
 
-// rebuild proposes the next node in turn as a learner, unless enough learn already.
-func (c *Cluster) rebuild(primary *node) {
-	if 1+len(c.reg.Secondaries)+primary.reportedLearners >= c.want {
+// proposeNextLearner proposes the next node in turn as a learner, unless enough learn already.
+func (c *Cluster) proposeNextLearner(primary *node) {
+	if 1+len(c.register.Secondaries)+primary.reportedLearners >= c.wantMembers {
 		return
 	}
-	for range Size {
-		c.turn = (c.turn + 1) % Size
-		if n := c.nodes[c.turn]; n != nil && !n.down && !n.paused && !c.reg.Has(nodeID(n.id)) {
-			primary.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(n.id)})
+	for range MaxNodes {
+		c.lastLearner = (c.lastLearner + 1) % MaxNodes
+		if n := c.nodes[c.lastLearner]; n != nil && !n.down && !n.paused && !c.register.Has(nodeID(n.id)) {
+			primary.handleEvent(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(n.id)})
 			return
 		}
 	}
@@ -138,114 +140,114 @@ func (c *Cluster) rebuild(primary *node) {
 func (c *Cluster) stayDown() {
 	c.printf("== outage %v\n", StayDown)
 	c.heal(func(*node) {})
-	c.orderly = true
+	c.limitLearners = true
 	hopeless := func() bool {
 		works := false
-		c.each(func(n *node) {
-			works = works || c.reg.Has(nodeID(n.id)) && !n.down && !n.paused && !n.failed()
+		c.eachNode(func(n *node) {
+			works = works || c.register.Has(nodeID(n.id)) && !n.down && !n.paused && !n.hasFailed()
 		})
 		return !works
 	}
-	members := min(c.want, c.running())
-	c.expect("a rebuild on the running nodes", restPatience, func() bool { return hopeless() || c.rest(members) == "" })
-	written := c.writer()
-	if members >= c.min {
-		c.expect("a write on the running nodes", restPatience, func() bool { return hopeless() || written() })
+	members := min(c.wantMembers, c.countRunning())
+	c.expect("a rebuild on the running nodes", settleTimeout, func() bool { return hopeless() || c.whyUnsettled(members) == "" })
+	written := c.writeUntilAcknowledged()
+	if members >= c.minMembers {
+		c.expect("a write on the running nodes", settleTimeout, func() bool { return hopeless() || written() })
 	}
-	c.orderly = false
+	c.limitLearners = false
 }
 
-// slowPatience is how long a hung member may block writes: a node is removed for being slow at
+// slowMemberTimeout is how long a hung member may block writes: a node is removed for being slow at
 // most once in SlowPer.
-var slowPatience = timing.SlowPer + 2*timing.Slow
+var slowMemberTimeout = timing.SlowPer + 2*timing.Slow
 
-// hungSecondary demands writes without a secondary whose log hangs, if enough members remain.
+// hangSecondary demands writes without a secondary whose log hangs, if enough members remain.
 // Reads must go on in any case, also after a hand-over to that secondary.
-func (c *Cluster) hungSecondary(s *node, handOver bool) {
+func (c *Cluster) hangSecondary(s *node, handOver bool) {
 	p := c.primary()
-	s.stuckLog = true
-	p.write1()
+	s.logStalled = true
+	p.proposeWrite()
 	if handOver {
-		p.step(&consensus.Event{Kind: consensus.EventHandOver, Node: nodeID(s.id)})
+		p.handleEvent(&consensus.Event{Kind: consensus.EventHandOver, Node: nodeID(s.id)})
 	}
 	c.expect("a read beside a hung secondary", 2*timing.HandOver, func() bool { return p.replica.MayRead(p.clock()) })
-	if len(c.reg.Secondaries) >= c.min {
-		c.expectWrite("a write without the hung secondary", slowPatience)
+	if len(c.register.Secondaries) >= c.minMembers {
+		c.expectWrite("a write without the hung secondary", slowMemberTimeout)
 	}
 }
 
-// slowSecondary demands that a slow secondary never costs the group its right to write.
-func (c *Cluster) slowSecondary(s *node) {
+// slowDownSecondary demands that a slow secondary never costs the group its right to write.
+func (c *Cluster) slowDownSecondary(s *node) {
 	for range 2 * timing.Slow / time.Second {
-		s.stuckLog = true
-		c.primary().write1()
+		s.logStalled = true
+		c.primary().proposeWrite()
 		for range 4 {
-			c.live(250 * time.Millisecond)
-			if 1+len(c.reg.Secondaries) < c.min {
+			c.runFor(250 * time.Millisecond)
+			if 1+len(c.register.Secondaries) < c.minMembers {
 				c.fail("progress", "%s was removed for being slow, and too few members remain to write", s.name())
 			}
 		}
-		s.stuckLog = false
-		c.live(0)
+		s.logStalled = false
+		c.runFor(0)
 	}
 	c.expectWrite("a write beside a slow secondary", timing.Slow)
 }
 
 // isolate cuts a member off from all other nodes. The others must go on if they are enough.
 func (c *Cluster) isolate(victim *node) {
-	if len(c.reg.Secondaries) < c.min {
+	if len(c.register.Secondaries) < c.minMembers {
 		return
 	}
-	c.each(func(n *node) { c.cut[n.id][victim.id], c.cut[victim.id][n.id] = n != victim, n != victim })
+	c.eachNode(func(n *node) { c.cut[n.id][victim.id], c.cut[victim.id][n.id] = n != victim, n != victim })
 	c.expectWrite("a write without the isolated member", 4*timing.Grace)
 }
 
 // disturbRebuild removes a secondary and lets the outage strike the rebuild that follows.
 func (c *Cluster) disturbRebuild(o Outage, s *node, variant int) {
 	p := c.primary()
-	spare := c.running() > c.want
-	if 1+len(c.reg.Secondaries) != c.want || c.want <= c.min || !spare && (o == DeadLearner || o == BadLearner) {
+	spare := c.countRunning() > c.wantMembers
+	if 1+len(c.register.Secondaries) != c.wantMembers || c.wantMembers <= c.minMembers || !spare && (o == DeadLearner || o == BadLearner) {
 		return
 	}
 	// The group runs ahead of all other nodes while meta proposes no learner.
-	p.step(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(s.id)})
-	c.want--
-	c.expect("the removal of a secondary", timing.Slow, func() bool { return !c.reg.Has(nodeID(s.id)) })
+	p.handleEvent(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(s.id)})
+	c.wantMembers--
+	c.expect("the removal of a secondary", timing.Slow, func() bool { return !c.register.Has(nodeID(s.id)) })
 	for range 40 {
-		p.write1()
-		c.flow(4)
+		p.proposeWrite()
+		c.runRounds(4)
 	}
 	c.expectWrite("a write after the removal", timing.Slow)
 	if o == BadLearner || o == BadCheckpoints || o != HungLearner && variant%2 == 0 {
 		p.flush() // the log forgets, so the learner needs a checkpoint
 	}
-	c.want++
+	c.wantMembers++
 	switch o {
 	case BadLearner:
-		s.badInstalls = 1 << 30
+		s.installsToFail = 1 << 30
 	case BadCheckpoints:
-		p.badShips = 1 + variant%3
+		p.sendsToFail = 1 + variant%3
 	case LostMessages:
 		kinds := []proto.ReplType{
 			proto.ReplLearnInvite, proto.ReplLearnRequest, proto.ReplLearnCheckpoint, proto.ReplLearnData, proto.ReplLearnAck,
 		}
-		c.nets = append(c.nets, Net{From: -1, To: -1, Kind: Kind(kinds[variant%len(kinds)]), Left: 1 + variant%3})
+		c.delayRules = append(c.delayRules, DelayRule{From: -1, To: -1, Kind: Kind(kinds[variant%len(kinds)]), Remaining: 1 + variant%3})
 	}
-	p.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(s.id)})
+	p.handleEvent(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(s.id)})
 	for range variant % 16 {
-		c.flow(1)
+		c.runRounds(1)
 	}
-	c.trouble = c.now
+	c.lastFault = c.now
 	switch o {
 	case DeadLearner:
 		s.kill(0)
 	case HungLearner:
-		s.stuckLog = true
+		s.logStalled = true
 		for range 3 {
-			c.expectWrite("a write beside a hung learner", slowPatience)
+			c.expectWrite("a write beside a hung learner", slowMemberTimeout)
 		}
 		return
 	}
-	c.expect("the rebuild", restPatience, func() bool { return c.rest(c.want) == "" })
+	c.expect("the rebuild", settleTimeout, func() bool { return c.whyUnsettled(c.wantMembers) == "" })
 	c.expectWrite("a write after the rebuild", timing.Slow)
 }

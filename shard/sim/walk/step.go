@@ -17,49 +17,49 @@ type Op uint8
 
 // The operations. A and B are nodes, N is a number.
 const (
-	Live        Op = iota // N milliseconds pass, and whatever is not hindered goes on
-	Propose               // a client writes N mutations at A
-	Kill                  // the process of A dies; N of the records that wait for the disk are on it
-	Start                 // A starts again
-	Boot                  // A reboots, which resets its clock
-	Pause                 // the process of A stands still
-	Resume                //
-	Cut                   // nothing passes from A to B
-	Heal                  // everything passes
-	Catch                 // the next N messages of a kind from A to B will be late
-	Double                // they will arrive, and once more later
-	Release               // late message number N arrives
-	Forget                // late messages will never arrive
-	StickLog              // the log writes of A do not complete
-	StickBallot           // the ballot writes of A do not complete
-	Unstick               //
-	HandOver              // meta proposes to A that B be primary; if B is A, meta itself exchanges it with the primary
-	Remove                // meta proposes to A to remove B
-	FailLog               // a write of A's log fails
-	Flush                 // A's store is durable, and the log forgets what the store has
-	Deaf                  // meta answers nobody
-	Hear                  // meta answers again
-	Refuse                // meta refuses the next ask
-	Miss                  // A believes that the process of B is gone
-	Invite                // meta proposes to A that B learn, although the group is complete
-	Pass                  // messages are caught no more; what was caught stays late
-	Close                 // A hears that the table was dropped
-	Use                   // somebody uses the store of A for N times 100 ms
-	Move                  // A's replica is to move to another disk, if it is a secondary
-	Salvage               // the log records of A's failed replica are saved
-	Fill                  // the disk of A is full
-	Scratch               // the next thing that A does to a store fails
-	Unmount               // A, which is down, lacks the disk of its replica from now on
-	Mount                 // the disk is back
-	Discard               // meta has A discard its replica if that is unneeded
-	Snapshot              // the disks of A are copied, as a crash would leave them
-	RollBack              // A, which is down, gets that copy back
-	LoseLog               // A, which is down, loses its log
-	Finalize              // the cluster version allows checksums from now on, and A hears of it
-	ops
+	RunFor         Op = iota // N milliseconds pass, and whatever is not hindered goes on
+	Propose                  // a client writes N mutations at A
+	Kill                     // the process of A dies; N of the records that wait for the disk are on it
+	Start                    // A starts again
+	Reboot                   // A reboots, which resets its clock
+	Pause                    // the process of A stands still
+	Resume                   //
+	Cut                      // nothing passes from A to B
+	Heal                     // everything passes
+	Delay                    // the next N messages of a kind from A to B will be late
+	Duplicate                // they will arrive, and once more later
+	DeliverDelayed           // late message number N arrives
+	DropDelayed              // late messages will never arrive
+	StallLog                 // the log writes of A do not complete
+	StallBallot              // the ballot writes of A do not complete
+	HealDisks                //
+	HandOver                 // meta proposes to A that B be primary; if B is A, meta itself exchanges it with the primary
+	Remove                   // meta proposes to A to remove B
+	FailLog                  // a write of A's log fails
+	Flush                    // A's store is durable, and the log forgets what the store has
+	PauseMeta                // meta answers nobody
+	ResumeMeta               // meta answers again
+	RefuseAsk                // meta refuses the next ask
+	FalseDeath               // A believes that the process of B is gone
+	Invite                   // meta proposes to A that B learn, although the group is complete
+	StopDelaying             // messages are caught no more; what was caught stays late
+	Close                    // A hears that the table was dropped
+	UseStore                 // somebody uses the store of A for N times 100 ms
+	Move                     // A's replica is to move to another disk, if it is a secondary
+	Salvage                  // the log records of A's failed replica are saved
+	FillDisk                 // the disk of A is full
+	FailTaskStep             // the next thing that A does to a store fails
+	Unmount                  // A, which is down, lacks the disk of its replica from now on
+	Mount                    // the disk is back
+	Discard                  // meta has A discard its replica if that is unneeded
+	Snapshot                 // the disks of A are copied, as a crash would leave them
+	RollBack                 // A, which is down, gets that copy back
+	LoseLog                  // A, which is down, loses its log
+	Finalize                 // the cluster version allows checksums from now on, and A hears of it
+	numOps
 )
 
-var opNames = [ops]string{
+var opNames = [numOps]string{
 	"live", "write", "kill", "start", "boot", "pause", "resume", "cut", "heal", "catch", "double", "release", "forget", "stick-log",
 	"stick-ballot", "unstick", "hand-over", "remove", "log-fails", "flush", "deaf", "hear", "refuse", "miss", "invite", "pass",
 	"close", "use", "move", "salvage", "fill", "scratch", "unmount", "mount", "discard", "snapshot", "roll-back", "lose-log",
@@ -84,17 +84,17 @@ func (s Step) String() string {
 		return string(rune('a' + i))
 	}
 	switch s.Op {
-	case Live:
+	case RunFor:
 		return fmt.Sprintf("live d=%dms", s.N)
-	case Propose, Kill, Use:
+	case Propose, Kill, UseStore:
 		return fmt.Sprintf("%s %s n=%d", opNames[s.Op], name(s.A), s.N)
-	case Catch, Double:
+	case Delay, Duplicate:
 		return fmt.Sprintf("%s from=%s to=%s type=%s n=%d", opNames[s.Op], name(s.A), name(s.B), s.Kind, s.N)
-	case Release:
+	case DeliverDelayed:
 		return fmt.Sprintf("release n=%d", s.N)
-	case Cut, HandOver, Remove, Miss, Invite:
+	case Cut, HandOver, Remove, FalseDeath, Invite:
 		return fmt.Sprintf("%s %s %s", opNames[s.Op], name(s.A), name(s.B))
-	case Heal, Forget, Deaf, Hear, Refuse, Pass:
+	case Heal, DropDelayed, PauseMeta, ResumeMeta, RefuseAsk, StopDelaying:
 		return opNames[s.Op]
 	default:
 		return opNames[s.Op] + " " + name(s.A)
@@ -108,23 +108,23 @@ func (k Kind) String() string {
 		return "any"
 	case Ask:
 		return "Ask"
-	case Tell:
+	case MetaReply:
 		return "Tell"
 	case Beacon:
 		return "Beacon"
 	case BeaconAck:
 		return "BeaconAck"
-	case Death:
+	case DeathNotice:
 		return "Death"
-	case Data:
+	case NonLease:
 		return "Data"
 	default:
 		return proto.ReplType(k).String()
 	}
 }
 
-// script formats steps, one per line.
-func script(steps []Step) string {
+// formatScript formats steps, one per line.
+func formatScript(steps []Step) string {
 	var b strings.Builder
 	for _, s := range steps {
 		b.WriteString(s.String())
@@ -136,35 +136,35 @@ func script(steps []Step) string {
 // Do makes one step. What makes no sense in the present state does nothing, so that any part of a
 // history can be left out.
 func (c *Cluster) Do(s Step) {
-	if s.Op == Live {
-		c.live(time.Duration(s.N) * time.Millisecond)
+	if s.Op == RunFor {
+		c.runFor(time.Duration(s.N) * time.Millisecond)
 		return
 	}
-	if s.A < 0 && s.Op != Catch && s.Op != Double {
-		s.A = index(c.reg.Primary)
+	if s.A < 0 && s.Op != Delay && s.Op != Duplicate {
+		s.A = nodeIndex(c.register.Primary)
 	}
-	n := c.nodes[max(0, min(s.A, Size-1))]
+	n := c.nodes[max(0, min(s.A, MaxNodes-1))]
 	if n == nil {
 		return
 	}
 	switch s.Op {
-	case Propose, Flush, Use, Move, Snapshot, RollBack, LoseLog, Finalize:
-	case Kill, Start, Boot, Pause, Resume, StickLog, StickBallot, Unstick, FailLog, Close, Salvage, Fill, Scratch, Unmount, Mount, Discard:
-		n.trouble = c.now
+	case Propose, Flush, UseStore, Move, Snapshot, RollBack, LoseLog, Finalize:
+	case Kill, Start, Reboot, Pause, Resume, StallLog, StallBallot, HealDisks, FailLog, Close, Salvage, FillDisk, FailTaskStep, Unmount, Mount, Discard:
+		n.lastFault = c.now
 	default:
-		c.trouble = c.now
+		c.lastFault = c.now
 	}
 	switch s.Op {
 	case Propose:
 		for range s.N {
-			n.write1()
+			n.proposeWrite()
 		}
 	case Kill:
 		n.kill(s.N)
-	case Start, Boot:
+	case Start, Reboot:
 		if n.down {
-			if s.Op == Boot {
-				n.base += 1 - n.clock()
+			if s.Op == Reboot {
+				n.clockOffset += 1 - n.clock()
 			}
 			n.restart()
 		}
@@ -175,73 +175,73 @@ func (c *Cluster) Do(s Step) {
 	case Cut:
 		c.cut[s.A][s.B] = true
 	case Heal:
-		c.cut = [Size + 1][Size + 1]bool{}
-	case Catch, Double:
-		c.nets = append(c.nets, Net{From: s.A, To: s.B, Kind: s.Kind, Left: s.N, Copy: s.Op == Double})
-	case Release:
-		c.release(s.N)
-	case Forget:
-		c.late = c.late[:0]
-	case StickLog:
-		n.stuckLog = true
-	case StickBallot:
-		n.stuckBallot = true
-	case Unstick:
-		n.stuckLog, n.stuckBallot, n.full = false, false, false
+		c.cut = [MaxNodes + 1][MaxNodes + 1]bool{}
+	case Delay, Duplicate:
+		c.delayRules = append(c.delayRules, DelayRule{From: s.A, To: s.B, Kind: s.Kind, Remaining: s.N, Duplicate: s.Op == Duplicate})
+	case DeliverDelayed:
+		c.deliverDelayed(s.N)
+	case DropDelayed:
+		c.delayed = c.delayed[:0]
+	case StallLog:
+		n.logStalled = true
+	case StallBallot:
+		n.ballotStalled = true
+	case HealDisks:
+		n.logStalled, n.ballotStalled, n.diskFull = false, false, false
 	case HandOver:
 		if s.A == s.B {
-			c.exchange(n)
+			c.swapPrimary(n)
 			return
 		}
-		n.step(&consensus.Event{Kind: consensus.EventHandOver, Node: nodeID(s.B)})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventHandOver, Node: nodeID(s.B)})
 	case Remove:
-		n.step(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(s.B)})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(s.B)})
 	case FailLog:
 		n.failLog()
 	case Flush:
 		n.flush()
-	case Deaf, Hear:
-		c.deaf = s.Op == Deaf
-	case Refuse:
-		c.reject++
-	case Miss:
-		n.misled = true
-		n.missed(s.B)
+	case PauseMeta, ResumeMeta:
+		c.metaPaused = s.Op == PauseMeta
+	case RefuseAsk:
+		c.asksToRefuse++
+	case FalseDeath:
+		n.gotFalseDeath = true
+		n.handleDeathNotice(s.B)
 	case Invite:
-		n.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(s.B)})
-	case Pass:
-		c.nets = nil
+		n.handleEvent(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(s.B)})
+	case StopDelaying:
+		c.delayRules = nil
 	case Snapshot:
-		n.image = n.snapshot()
+		n.lastSnapshot = n.snapshot()
 	case RollBack:
-		n.rollBack(n.image)
+		n.rollBack(n.lastSnapshot)
 	case Finalize:
-		c.finalized = true
-		n.hearVersion()
+		c.checksumsAllowed = true
+		n.updateClusterVersion()
 	case LoseLog:
 		n.loseLog()
 	default:
 		if !n.paused && (n.down == (s.Op == Unmount) || s.Op == Mount) {
-			n.handle(s)
+			n.applyLifecycleOp(s)
 		}
 	}
 }
 
-// write1 proposes one mutation of a client.
-func (n *node) write1() {
-	if !n.serves() || !n.room(nil) {
+// proposeWrite proposes one mutation of a client.
+func (n *node) proposeWrite() {
+	if !n.isServing() || !n.logHasRoom(nil) {
 		return
 	}
 	c := n.c
-	c.serial++
-	batch := fmt.Appendf(nil, "v%d", c.serial)
-	c.tokens[c.serial] = batch
-	few := 1+len(n.replica.State().Config.Secondaries) < c.min
-	n.step(&consensus.Event{
-		Kind: consensus.EventPropose, Timestamp: max(n.clock(), n.replica.Timestamp()+1), Batch: batch, Tokens: []uint64{c.serial},
+	c.lastToken++
+	batch := fmt.Appendf(nil, "v%d", c.lastToken)
+	c.pendingWrites[c.lastToken] = batch
+	few := 1+len(n.replica.State().Config.Secondaries) < c.minMembers
+	n.handleEvent(&consensus.Event{
+		Kind: consensus.EventPropose, Timestamp: max(n.clock(), n.replica.Timestamp()+1), Batch: batch, Tokens: []uint64{c.lastToken},
 	})
-	if few && c.tokens[c.serial] != nil {
-		c.fail("few", "%s takes a write in a group of fewer than %d members", n.name(), c.min)
+	if few && c.pendingWrites[c.lastToken] != nil {
+		c.fail("few", "%s takes a write in a group of fewer than %d members", n.name(), c.minMembers)
 	}
 }
 
@@ -251,19 +251,19 @@ func (n *node) kill(records int) {
 		return
 	}
 	if n.wal != nil {
-		n.crash(records)
+		n.crashWAL(records)
 	} else {
-		n.write(min(records, len(n.pending)))
+		n.persistRecords(min(records, len(n.pending)))
 	}
-	if records > 0 && !n.stuckBallot {
-		n.storeRecord()
+	if records > 0 && !n.ballotStalled {
+		n.completeBallotWrite()
 	}
 	n.down, n.paused = true, false
-	n.partition = partition{}
-	n.unbuffer()
-	n.c.each(func(m *node) {
+	n.replicaState = replicaState{}
+	n.requeueInbox()
+	n.c.eachNode(func(m *node) {
 		if m != n && !n.c.cut[m.id][n.id] {
-			n.c.post(&envelope{from: n.id, to: m.id, kind: Death})
+			n.c.post(&envelope{from: n.id, to: m.id, kind: DeathNotice})
 		}
 	})
 }
@@ -271,16 +271,16 @@ func (n *node) kill(records int) {
 // restart restarts a node. A table with one replica relies on no node restarting twice within a lease,
 // see Replica.lead.
 func (n *node) restart() {
-	if c := n.c; c.want == 1 && c.now < n.risen+int64(timing.Lease)*6/5 {
-		c.live(timing.Lease * 6 / 5)
+	if c := n.c; c.wantMembers == 1 && c.now < n.restartedAt+int64(timing.Lease)*6/5 {
+		c.runFor(timing.Lease * 6 / 5)
 	}
-	n.risen = n.c.now
+	n.restartedAt = n.c.now
 	n.start()
 }
 
 func (n *node) pause() {
 	if !n.down && !n.paused {
-		n.paused, n.since = true, n.c.now
+		n.paused, n.pausedAt = true, n.c.now
 	}
 }
 
@@ -289,58 +289,58 @@ func (n *node) pause() {
 func (n *node) resume() {
 	if n.paused {
 		n.paused = false
-		n.unbuffer()
+		n.requeueInbox()
 		if plantedbug.Is(consensus.ClockSleeps) {
-			n.base -= n.c.now - n.since
+			n.clockOffset -= n.c.now - n.pausedAt
 		}
-		n.beacon()
+		n.sendBeacons()
 	}
 }
 
-// handle applies an operation that package driver decides about.
-func (n *node) handle(s Step) {
+// applyLifecycleOp applies an operation that package driver decides about.
+func (n *node) applyLifecycleOp(s Step) {
 	switch s.Op {
 	case Close:
 		n.close()
-	case Use:
-		n.enter(s.N)
-		n.scanning = n.serves()
+	case UseStore:
+		n.beginUse(s.N)
+		n.scanning = n.isServing()
 	case Move:
-		n.move()
+		n.beginMove()
 	case Salvage:
-		if n.failed() {
-			n.give(driver.Salvage)
+		if n.hasFailed() {
+			n.beginTask(driver.Salvage)
 		}
-	case Fill:
-		n.full = true
-	case Scratch:
-		n.scratch = true
+	case FillDisk:
+		n.diskFull = true
+	case FailTaskStep:
+		n.failNextStep = true
 	case Unmount:
-		if n.there && n.lost == nil {
+		if n.hasFiles && n.unmounted == nil {
 			old := n.files
 			old.applied = old.applied[:old.flushed]
-			n.files, n.lost, n.mixed = files{}, &old, false
+			n.files, n.unmounted, n.logMayMismatch = files{}, &old, false
 		}
 	case Mount:
-		n.mounts = true
+		n.mountPending = true
 	case Discard:
 		n.discard()
 	}
 }
 
-// release lets a late message arrive. The network may be cut by now, and the process another one.
-func (c *Cluster) release(i int) {
-	if len(c.late) == 0 {
+// deliverDelayed lets a late message arrive. The network may be cut by now, and the process another one.
+func (c *Cluster) deliverDelayed(i int) {
+	if len(c.delayed) == 0 {
 		return
 	}
-	i %= len(c.late)
-	e := c.late[i]
-	c.late = slices.Delete(c.late, i, i+1)
-	c.arriveLate(&e)
+	i %= len(c.delayed)
+	e := c.delayed[i]
+	c.delayed = slices.Delete(c.delayed, i, i+1)
+	c.deliverIfRunning(&e)
 }
 
-func (c *Cluster) arriveLate(e *envelope) {
+func (c *Cluster) deliverIfRunning(e *envelope) {
 	if e.to == meta || !c.nodes[e.to].down && !c.nodes[e.to].paused {
-		c.arrive(e)
+		c.deliver(e)
 	}
 }

@@ -17,27 +17,27 @@ import (
 // Do does the steps of a task at once where a script leads the cluster by hand. In a history each
 // takes a round of work, so that something may happen between any two.
 func (n *node) Do(s driver.Step) {
-	n.due = true
-	if n.byHand() {
-		n.do(s)
+	n.stepPending = true
+	if n.isScripted() {
+		n.runTaskStep(s)
 	}
 }
 
-func (n *node) byHand() bool { return n.c.past == nil }
+func (n *node) isScripted() bool { return n.c.configs == nil }
 
-// do carries out a step, or comes back to it in the next round.
-func (n *node) do(s driver.Step) {
+// runTaskStep carries out a step, or comes back to it in the next round.
+func (n *node) runTaskStep(s driver.Step) {
 	switch {
 	case s == driver.Nothing:
 		return
-	case n.scratch && s != driver.Forget: // Forget only notifies the log, and cannot fail
-		n.scratch = false
+	case n.failNextStep && s != driver.Forget: // Forget only notifies the log, and cannot fail
+		n.failNextStep = false
 		if s == driver.PlaceCopy {
-			n.placed = true
-			n.done("") // it stays where it is
+			n.triedPlaceCopy = true
+			n.finishTaskStep("") // it stays where it is
 			return
 		}
-		n.done("a scratch")
+		n.finishTaskStep("a scratch")
 		return
 	}
 	if n.scanning && (s == driver.SwapStore || s == driver.PlaceCopy || s == driver.ShutStore) {
@@ -48,50 +48,50 @@ func (n *node) do(s driver.Step) {
 		n.openStore()
 		return
 	case driver.Append:
-		if err := n.takeBack(); errors.Is(err, mutlog.ErrBusy) || errors.Is(err, mutlog.ErrFull) {
+		if err := n.reappendKept(); errors.Is(err, mutlog.ErrBusy) || errors.Is(err, mutlog.ErrFull) {
 			return
 		} else if err != nil {
-			n.done(err.Error())
+			n.finishTaskStep(err.Error())
 			return
 		}
 	case driver.DropKept:
-		n.kept = nil
+		n.keptRecords = nil
 	case driver.Forget:
-		n.forget()
+		n.forgetLog()
 	case driver.Sync:
-		if n.byHand() {
-			n.write(len(n.pending))
-			n.writing = 0
+		if n.isScripted() {
+			n.persistRecords(len(n.pending))
+			n.recordsInWrite = 0
 		}
 		if len(n.pending) > 0 {
 			return
 		}
 	case driver.SwapStore:
-		if n.full && n.fate.Suspend() {
+		if n.diskFull && n.lifecycle.Suspend() {
 			return
 		}
-		n.swap()
+		n.swapStore()
 	case driver.PlaceCopy:
-		n.place()
+		n.placeCopy()
 	case driver.ShutStore:
-		n.shut()
+		n.closeStore()
 	case driver.PutAway:
-		n.c.setsAside(n, n.fate.Doing() == driver.Quarantine)
-		n.putAway()
+		n.c.checkSetAside(n, n.lifecycle.Doing() == driver.Quarantine)
+		n.removeFiles()
 	case driver.SaveLog:
-		if n.kept == nil { // otherwise the saved records include all that the log can have
-			n.kept = n.held()
+		if n.keptRecords == nil { // otherwise the saved records include all that the log can have
+			n.keptRecords = n.liveRecords()
 		}
 	}
-	n.done("")
+	n.finishTaskStep("")
 }
 
-func (n *node) done(reason string) {
-	life, task := n.fate, n.fate.Doing()
-	n.due = false
+func (n *node) finishTaskStep(reason string) {
+	life, task := n.lifecycle, n.lifecycle.Doing()
+	n.stepPending = false
 	life.Done(n, reason)
 	if task == driver.Salvage && reason == "" && life.Doing() == driver.None {
-		n.c.released(n, "been salvaged")
+		n.c.checkLogReleased(n, "been salvaged")
 	}
 }
 
@@ -108,109 +108,109 @@ func (n *node) Failed() { n.reportedFailure, n.scanning = true, false }
 func (n *node) Serve(after driver.Task) {
 	switch after {
 	case driver.Install:
-		n.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: proto.Decree(n.flushed), Checksum: n.c.checksumOf(n.applied)})
+		n.handleEvent(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: proto.Decree(n.flushed), Checksum: n.c.checksumOf(n.applied)})
 	case driver.Move:
-		if !n.placed {
+		if !n.triedPlaceCopy {
 			n.c.fail("task", "%s ends a move without having tried the other disk", n.name())
 		}
-		n.placed = false
+		n.triedPlaceCopy = false
 		n.noteFlushed()
 	case driver.TakeBack:
-		if n.kept != nil {
+		if n.keptRecords != nil {
 			n.c.fail("task", "%s serves with records beside its store that its log may replace", n.name())
 		}
 	}
 	n.adopt()
-	n.accept()
+	n.receiveDeferredInvite()
 }
 
 // Gone ends a replica.
 func (n *node) Gone(after driver.Task) {
 	switch {
-	case (after == driver.SetAside || after == driver.Quarantine) && n.there:
+	case (after == driver.SetAside || after == driver.Quarantine) && n.hasFiles:
 		n.c.fail("task", "%s has given up its replica and left the directory in place", n.name())
 	case after == driver.SetAside || n.replica != nil:
-		n.c.released(n, "ended")
+		n.c.checkLogReleased(n, "ended")
 	}
-	next, again, invited := n.fate.Next(), n.again, n.invited
-	if next == driver.ThrowAway && n.there {
-		n.c.setsAside(n, n.quarantined)
+	next, config, invite := n.lifecycle.Next(), n.deferredConfig, n.deferredInvite
+	if next == driver.ThrowAway && n.hasFiles {
+		n.c.checkSetAside(n, n.quarantineOnClose)
 	}
 	if n.replica != nil {
-		n.former, n.reopened = n.replica.Promises(), true
+		n.formerPromises, n.closedReplica = n.replica.Promises(), true
 	}
-	n.partition = partition{invited: invited}
+	n.replicaState = replicaState{deferredInvite: invite}
 	switch {
 	case next == driver.Reopen:
-		n.told(&again)
-	case next == driver.ThrowAway && n.there:
-		n.putAway()
+		n.handleConfig(&config)
+	case next == driver.ThrowAway && n.hasFiles:
+		n.removeFiles()
 	}
-	n.accept()
+	n.receiveDeferredInvite()
 }
 
-// putAway removes the replica's files.
-func (n *node) putAway() {
-	n.files, n.reborn, n.mixed = files{}, true, n.lost != nil
+// removeFiles removes the replica's files.
+func (n *node) removeFiles() {
+	n.files, n.discardedReplica, n.logMayMismatch = files{}, true, n.unmounted != nil
 	if n.wal != nil {
-		n.wal.orphans = true
+		n.wal.mayHaveOrphans = true
 	}
 }
 
-// accept takes an invitation that had to wait.
-func (n *node) accept() {
-	if e := n.invited; e != nil {
-		n.invited = nil
+// receiveDeferredInvite takes an invitation that had to wait.
+func (n *node) receiveDeferredInvite() {
+	if e := n.deferredInvite; e != nil {
+		n.deferredInvite = nil
 		n.receive(e)
 	}
 }
 
 // close takes the replica out of service; its files stay.
 func (n *node) close() {
-	if n.fate != nil && n.fate.Close() {
-		n.fate.StartReady(n)
+	if n.lifecycle != nil && n.lifecycle.Close() {
+		n.lifecycle.StartReady(n)
 	}
 }
 
-// give starts a task for a failed replica, if that is possible now.
-func (n *node) give(t driver.Task) {
-	if n.fate.Begin(t) {
-		n.Do(n.fate.Step())
+// beginTask starts a task for a failed replica, if that is possible now.
+func (n *node) beginTask(t driver.Task) {
+	if n.lifecycle.Begin(t) {
+		n.Do(n.lifecycle.Step())
 	}
 }
 
 // openStore creates or opens the store. The unflushed records of a closed replica are beside its
 // store and not in the log; a replica that is opened late has to read the log.
 func (n *node) openStore() {
-	if n.fate.Doing() == driver.Recover {
-		n.fate.Turn(driver.Load)
-		n.open(n.held(), true)
+	if n.lifecycle.Doing() == driver.Recover {
+		n.lifecycle.Turn(driver.Load)
+		n.open(n.liveRecords(), true)
 		return
 	}
-	n.there = true
-	n.open(nil, n.fate.Doing() != driver.Make)
+	n.hasFiles = true
+	n.open(nil, n.lifecycle.Doing() != driver.Make)
 }
 
 // open builds the replica from the store and the records that follow it.
 func (n *node) open(log []consensus.Mutation, recovered bool) {
-	tail, logged, err := driver.Join(proto.Decree(n.flushed), n.kept, log[n.stored(log):])
+	tail, logged, err := driver.Join(proto.Decree(n.flushed), n.keptRecords, log[n.countFlushed(log):])
 	if err == nil {
 		err = driver.CheckHistory(n.c.checksumOf(n.applied[:n.flushed]), tail)
 	}
 	switch {
 	case n.wal != nil && n.wal.spoiled != "":
-		n.done(n.wal.spoiled)
+		n.finishTaskStep(n.wal.spoiled)
 		return
-	case err != nil && n.mixed:
-		n.done(err.Error())
+	case err != nil && n.logMayMismatch:
+		n.finishTaskStep(err.Error())
 		return
 	case err != nil:
 		n.c.fail("hole", "%s: %v", n.name(), err)
 		return
 	}
-	n.keepBallot() // its record knows that now, whatever becomes of the log
+	n.raiseBallotToLog() // its record knows that now, whatever becomes of the log
 	n.claims.Restore(n.ballot)
-	r := consensus.Restored{Promises: n.former, Ballot: n.ballot, Lineage: n.lineage, Durable: proto.Decree(n.flushed)}
+	r := consensus.Restored{Promises: n.formerPromises, Ballot: n.ballot, Lineage: n.lineage, Durable: proto.Decree(n.flushed)}
 	if plantedbug.Is(consensus.ForgetBallot) {
 		n.ballot, r.Ballot = 0, 0
 	}
@@ -223,46 +223,46 @@ func (n *node) open(log []consensus.Mutation, recovered bool) {
 		r.Timestamp = max(r.Timestamp, tail[i].Timestamp)
 		if i < known {
 			n.applied = append(n.applied, tail[i].Batch)
-			n.c.committed(n, tail[i].Decree, tail[i].Batch)
+			n.c.checkCommit(n, tail[i].Decree, tail[i].Batch)
 		}
 	}
 	r.Committed, r.Log = proto.Decree(len(n.applied)), tail[known:]
 	r.Checksum, r.Recovered = n.c.checksumOf(n.applied), recovered
-	if n.kept != nil { // committed records then need no log
+	if n.keptRecords != nil { // committed records then need no log
 		n.flushed, r.Durable = len(n.applied), r.Committed
 	}
 	n.replica = consensus.NewReplica(gpid, nodeID(n.id), consensus.Limits{InFlight: 64, History: 64}, r)
-	if n.finalized {
+	if n.checksumsEnabled {
 		n.replica.EnableChecksums()
 	}
 	n.replica.Attach(n.leases, timing)
 	if !plantedbug.Is(consensus.MembersUnsaid) {
-		n.replica.SetMembers(n.c.want, n.c.min)
+		n.replica.SetMembers(n.c.wantMembers, n.c.minMembers)
 	}
-	if n.kept == nil {
-		n.done("")
+	if n.keptRecords == nil {
+		n.finishTaskStep("")
 		return
 	}
 	for _, m := range r.Log {
 		if m.Decree > logged {
-			n.tail = append(n.tail, m)
+			n.toReappend = append(n.toReappend, m)
 		}
 	}
-	n.fate.Turn(driver.TakeBack)
-	n.due = true
+	n.lifecycle.Turn(driver.TakeBack)
+	n.stepPending = true
 }
 
-// behind returns the log records that the store, which may be on a missing disk, lacks after a
+// unflushedRecords returns the log records that the store, which may be on a missing disk, lacks after a
 // restart.
-func (n *node) behind(log []consensus.Mutation) []consensus.Mutation {
-	return append([]consensus.Mutation{}, log[n.stored(log):]...)
+func (n *node) unflushedRecords(log []consensus.Mutation) []consensus.Mutation {
+	return append([]consensus.Mutation{}, log[n.countFlushed(log):]...)
 }
 
-// stored counts the log records that the store already has.
-func (n *node) stored(log []consensus.Mutation) int {
+// countFlushed counts the log records that the store already has.
+func (n *node) countFlushed(log []consensus.Mutation) int {
 	stored := n.flushed
-	if !n.there && n.lost != nil {
-		stored = n.lost.flushed
+	if !n.hasFiles && n.unmounted != nil {
+		stored = n.unmounted.flushed
 	}
 	at := slices.IndexFunc(log, func(m consensus.Mutation) bool { return int(m.Decree) > stored })
 	if at < 0 {
@@ -271,28 +271,28 @@ func (n *node) stored(log []consensus.Mutation) int {
 	return at
 }
 
-// takeBack appends the saved records to the log, as far as it has room.
-func (n *node) takeBack() error {
-	for ; len(n.tail) > 0; n.tail = n.tail[1:] {
+// reappendKept appends the saved records to the log, as far as it has room.
+func (n *node) reappendKept() error {
+	for ; len(n.toReappend) > 0; n.toReappend = n.toReappend[1:] {
 		if n.wal != nil {
-			if err := n.wal.log.Check(gpid, len(n.tail[0].Batch)); err != nil {
+			if err := n.wal.log.Check(gpid, len(n.toReappend[0].Batch)); err != nil {
 				return err
 			}
 		}
-		n.append(&n.tail[0])
+		n.append(&n.toReappend[0])
 	}
 	return nil
 }
 
-// swap puts the checkpoint in the place of the store.
-func (n *node) swap() {
-	n.store++
+// swapStore puts the checkpoint in the place of the store.
+func (n *node) swapStore() {
+	n.storeGeneration++
 	n.applied, n.flushed = n.checkpoint, len(n.checkpoint)
 	n.c.noteCheckpoint(n)
-	if len(n.behind(n.log)) > 0 {
+	if len(n.unflushedRecords(n.log)) > 0 {
 		n.c.fail("task", "after a crash %s would replay records of its old store onto the checkpoint", n.name())
 	}
-	if n.fate.State() == driver.Closing { // what it had prepared went with the old store
+	if n.lifecycle.State() == driver.Closing { // what it had prepared went with the old store
 		d := proto.Decree(n.flushed)
 		n.replica = consensus.NewReplica(gpid, nodeID(n.id), consensus.Limits{}, consensus.Restored{
 			Promises: n.replica.Promises(), Ballot: n.ballot, Lineage: n.replica.Lineage(), Durable: d, Committed: d,
@@ -300,73 +300,73 @@ func (n *node) swap() {
 	}
 }
 
-// shut closes the store, and saves the uncommitted records beside it.
-func (n *node) shut() {
+// closeStore closes the store, and saves the uncommitted records beside it.
+func (n *node) closeStore() {
 	if slices.ContainsFunc(n.pending, func(m consensus.Mutation) bool { return m.Decree > 0 }) {
 		n.c.fail("task", "%s reads its undecided records from the log before they are written", n.name())
 	}
 	n.flushed = len(n.applied)
-	if tail := n.held(); len(tail) > 0 && !plantedbug.Is(consensus.KeepNoTail) {
-		n.kept = tail
+	if tail := n.liveRecords(); len(tail) > 0 && !plantedbug.Is(consensus.KeepNoTail) {
+		n.keptRecords = tail
 	}
 }
 
-// move begins to copy a secondary to another disk of its node.
-func (n *node) move() {
-	if n.serves() && n.replica.Role() == consensus.Secondary && n.fate.Want(driver.Move) {
-		n.copied = slices.Clone(n.applied)
-		n.fate.StartReady(n)
+// beginMove begins to copy a secondary to another disk of its node.
+func (n *node) beginMove() {
+	if n.isServing() && n.replica.Role() == consensus.Secondary && n.lifecycle.Want(driver.Move) {
+		n.storeCopy = slices.Clone(n.applied)
+		n.lifecycle.StartReady(n)
 	}
 }
 
-// place replaces the store with its copy, if the log has the records that the copy lacks. Otherwise
+// placeCopy replaces the store with its copy, if the log has the records that the copy lacks. Otherwise
 // the replica stays where it is.
-func (n *node) place() {
-	n.placed = true
+func (n *node) placeCopy() {
+	n.triedPlaceCopy = true
 	log := n.log
 	if n.wal != nil {
-		log = n.wal.read(proto.Decree(len(n.copied)+1), proto.Decree(len(n.applied)))
+		log = n.wal.read(proto.Decree(len(n.storeCopy)+1), proto.Decree(len(n.applied)))
 	}
 	for _, m := range log {
-		if int(m.Decree) == len(n.copied)+1 && len(n.copied) < len(n.applied) {
-			n.copied = append(n.copied, m.Batch)
+		if int(m.Decree) == len(n.storeCopy)+1 && len(n.storeCopy) < len(n.applied) {
+			n.storeCopy = append(n.storeCopy, m.Batch)
 		}
 	}
-	if len(n.copied) == len(n.applied) && !n.full {
-		n.store++
-		n.applied, n.flushed, n.ballot = n.copied, len(n.copied), n.claims.Durable()
+	if len(n.storeCopy) == len(n.applied) && !n.diskFull {
+		n.storeGeneration++
+		n.applied, n.flushed, n.ballot = n.storeCopy, len(n.storeCopy), n.claims.Durable()
 		n.lineage = n.claims.Lineage(n.replica, n.lineage)
 	}
 }
 
-// use is a reader or copier that holds the store for a while.
-type use struct {
-	until int // beat
-	store int // the one that was there
+// storeUse is a reader or copier that holds the store for a while.
+type storeUse struct {
+	endTick    int // beat
+	generation int // the one that was there
 }
 
-// enter begins a use of the store, if that is allowed.
-func (n *node) enter(beats int) {
-	if n.fate != nil && n.fate.Enter() {
-		n.uses = append(n.uses, use{n.c.beats + beats, n.store})
+// beginUse begins a use of the store, if that is allowed.
+func (n *node) beginUse(beats int) {
+	if n.lifecycle != nil && n.lifecycle.Enter() {
+		n.uses = append(n.uses, storeUse{n.c.ticks + beats, n.storeGeneration})
 	}
 }
 
-// leave ends the uses that are over.
-func (n *node) leave() {
+// endExpiredUses ends the uses that are over.
+func (n *node) endExpiredUses() {
 	for i := 0; i < len(n.uses); {
 		u := n.uses[i]
-		if u.until > n.c.beats {
+		if u.endTick > n.c.ticks {
 			i++
 			continue
 		}
-		if u.store != n.store {
+		if u.generation != n.storeGeneration {
 			n.c.fail("use", "%s has replaced a store that is in use", n.name())
 		}
 		n.uses = slices.Delete(n.uses, i, i+1)
-		n.fate.Leave()
+		n.lifecycle.Leave()
 		if len(n.uses) == 0 {
-			n.fate.StartReady(n)
+			n.lifecycle.StartReady(n)
 		}
 	}
 }

@@ -22,17 +22,17 @@ type wal struct {
 	disk  *disk.Mem
 	log   *mutlog.Log
 	write *mutlog.Write
-	// lost holds the records of a failed write. Until the next successful write, a recovery may
+	// failedRecords holds the records of a failed write. Until the next successful write, a recovery may
 	// find them or the records that they were to replace; afterwards neither.
-	lost []consensus.Mutation
-	// orphans: since the log was opened a store was put away, whose flushed records the model has
+	failedRecords []consensus.Mutation
+	// mayHaveOrphans: since the log was opened a store was put away, whose flushed records the model has
 	// given up and the log may still have.
-	orphans bool
+	mayHaveOrphans bool
 	// spoiled is why the log does not continue an older store that has returned. That replica fails.
 	spoiled string
-	// beside is the last decree of another partition, whose records make segments come and go.
-	beside proto.Decree
-	due    int // the beat in which it writes again
+	// neighbourDecree is the last decree of another partition, whose records make segments come and go.
+	neighbourDecree proto.Decree
+	neighbourTick   int // the beat in which it writes again
 }
 
 var neighbour = proto.GPID{App: 2}
@@ -42,25 +42,25 @@ var walOptions = mutlog.Options{
 	SegmentSize: 2 << 10, TotalSize: 1 << 20, MaxRecord: 200, MaxPending: 1 << 10, MaxPartitions: 2, IndexStride: 256, Recycle: 1,
 }
 
-// modelOnly reports whether the planted bug is one of the model's log.
-func modelOnly() bool {
+// bugNeedsModelLog reports whether the planted bug is one of the model's log.
+func bugNeedsModelLog() bool {
 	return plantedbug.Is(consensus.KeepReplaced)
 }
 
-// format gives the node an empty log.
-func (n *node) format() {
-	n.wal = &wal{disk: disk.NewMem(n.life)}
-	n.recover()
+// formatWAL gives the node an empty log.
+func (n *node) formatWAL() {
+	n.wal = &wal{disk: disk.NewMem(n.processID)}
+	n.openWAL()
 }
 
-// recover opens the log and returns what it finds.
-func (n *node) recover() (found []consensus.Mutation) {
+// openWAL opens the log and returns what it finds.
+func (n *node) openWAL() (found []consensus.Mutation) {
 	o, w := walOptions, n.wal
 	o.Flushed = func(g proto.GPID) proto.Decree {
 		if g == neighbour {
-			return w.beside
+			return w.neighbourDecree
 		}
-		if !n.there {
+		if !n.hasFiles {
 			return -1 // only the store could tell
 		}
 		return proto.Decree(n.flushed)
@@ -76,7 +76,7 @@ func (n *node) recover() (found []consensus.Mutation) {
 		return nil
 	})
 	w.spoiled = ""
-	if n.mixed {
+	if n.logMayMismatch {
 		w.spoiled = rep.Spoiled[gpid]
 		delete(rep.Spoiled, gpid)
 	}
@@ -86,21 +86,21 @@ func (n *node) recover() (found []consensus.Mutation) {
 	return found
 }
 
-// room reports whether the log accepts another record now. Drivers check that before they pass on a
+// logHasRoom reports whether the log accepts another record now. Drivers check that before they pass on a
 // prepare.
-func (n *node) room(batch []byte) bool {
+func (n *node) logHasRoom(batch []byte) bool {
 	return n.wal == nil || n.wal.log.Check(gpid, len(batch)) == nil
 }
 
-func (n *node) logged(m *consensus.Mutation) {
+func (n *node) appendToWAL(m *consensus.Mutation) {
 	r := mutlog.Record{GPID: gpid, Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum, Payload: m.Batch}
 	if err := n.wal.log.Append(&r); err != nil {
 		n.c.fail("wal", "%s: %d@%d is refused: %v", n.name(), m.Decree, m.Ballot, err)
 	}
 }
 
-// begin starts a write of all that waits, unless one is under way.
-func (w *wal) begin() error {
+// startWrite starts a write of all that waits, unless one is under way.
+func (w *wal) startWrite() error {
 	for c := w.log.NextChore(); c != nil; c = w.log.NextChore() {
 		if err := errors.Join(c.Do(), w.log.CompleteChore(c)); err != nil {
 			return fmt.Errorf("chore: %w", err)
@@ -112,17 +112,17 @@ func (w *wal) begin() error {
 	return nil
 }
 
-// beginWrite starts writing the pending records, or a record of the neighbouring partition if there
+// startWALWrite starts writing the pending records, or a record of the neighbouring partition if there
 // are none.
-func (n *node) beginWrite() {
+func (n *node) startWALWrite() {
 	var err error
 	switch {
-	case n.writing > 0:
-		err = n.wal.begin()
-	case n.c.beats >= n.wal.due && !n.stuckLog:
-		n.wal.due = n.c.beats + 6
-		if err = n.wal.goOn(); err == nil {
-			n.outlive()
+	case n.recordsInWrite > 0:
+		err = n.wal.startWrite()
+	case n.c.ticks >= n.wal.neighbourTick && !n.logStalled:
+		n.wal.neighbourTick = n.c.ticks + 6
+		if err = n.wal.writeNeighbour(); err == nil {
+			n.dropFailedWrite()
 		}
 	}
 	if err != nil {
@@ -130,21 +130,21 @@ func (n *node) beginWrite() {
 	}
 }
 
-// outlive makes another write, after which the records of a failed one can no longer be found.
-func (n *node) outlive() {
-	if len(n.wal.lost) == 0 {
+// dropFailedWrite makes another write, after which the records of a failed one can no longer be found.
+func (n *node) dropFailedWrite() {
+	if len(n.wal.failedRecords) == 0 {
 		return
 	}
-	first := n.wal.lost[0].Decree
-	for i := range n.wal.lost {
-		first = min(first, n.wal.lost[i].Decree)
+	first := n.wal.failedRecords[0].Decree
+	for i := range n.wal.failedRecords {
+		first = min(first, n.wal.failedRecords[i].Decree)
 	}
 	n.log = slices.DeleteFunc(n.log, func(m consensus.Mutation) bool { return m.Decree >= first })
-	n.wal.lost = nil
+	n.wal.failedRecords = nil
 }
 
-// complete ends the write under way.
-func (w *wal) complete() (moved mutlog.Durable, err error) {
+// completeWrite ends the write under way.
+func (w *wal) completeWrite() (moved mutlog.Durable, err error) {
 	if w.write == nil {
 		return moved, nil
 	}
@@ -159,30 +159,30 @@ func (w *wal) complete() (moved mutlog.Durable, err error) {
 	return moved, err
 }
 
-// goOn appends a record of the neighbouring partition.
-func (w *wal) goOn() error {
+// writeNeighbour appends a record of the neighbouring partition.
+func (w *wal) writeNeighbour() error {
 	if w.write != nil {
 		return nil
 	}
-	r := mutlog.Record{GPID: neighbour, Ballot: 1, Decree: w.beside + 1, Payload: make([]byte, walOptions.MaxRecord)}
-	if err := errors.Join(w.log.Append(&r), w.begin()); err != nil {
+	r := mutlog.Record{GPID: neighbour, Ballot: 1, Decree: w.neighbourDecree + 1, Payload: make([]byte, walOptions.MaxRecord)}
+	if err := errors.Join(w.log.Append(&r), w.startWrite()); err != nil {
 		return err
 	}
-	_, err := w.complete()
-	if w.beside++; w.beside%4 == 0 {
-		w.flush()
+	_, err := w.completeWrite()
+	if w.neighbourDecree++; w.neighbourDecree%4 == 0 {
+		w.flushNeighbour()
 	}
 	return err
 }
 
-// flush is the end of a flush of the neighbour's store.
-func (w *wal) flush() { w.log.FlushedUpTo(neighbour, w.beside) }
+// flushNeighbour is the end of a flush of the neighbour's store.
+func (w *wal) flushNeighbour() { w.log.FlushedUpTo(neighbour, w.neighbourDecree) }
 
-// crash closes the log abruptly. Some of the pending data reaches the disk; after a power loss,
+// crashWAL closes the log abruptly. Some of the pending data reaches the disk; after a power loss,
 // each unsynced sector may or may not.
-func (n *node) crash(tear int) {
-	w, rng := n.wal, rand.New(rand.NewPCG(n.life, uint64(n.c.now)))
-	_ = w.begin()
+func (n *node) crashWAL(tear int) {
+	w, rng := n.wal, rand.New(rand.NewPCG(n.processID, uint64(n.c.now)))
+	_ = w.startWrite()
 	if w.write != nil && tear > 0 {
 		if tear == 1 {
 			w.disk.Inject(disk.Fault{Op: disk.OpWrite, Keep: rng.IntN(1000)})
@@ -193,37 +193,37 @@ func (n *node) crash(tear int) {
 	if rng.IntN(2) == 0 {
 		w.disk.PowerLoss(rng)
 	}
-	found := n.recover()
-	orphans := w.orphans
-	w.orphans = false
-	if w.spoiled != "" || !n.there && (n.lost == nil || orphans) { // it was put away, and the log will hear of that once more
-		n.log, n.pending, w.lost = found, nil, nil
+	found := n.openWAL()
+	orphans := w.mayHaveOrphans
+	w.mayHaveOrphans = false
+	if w.spoiled != "" || !n.hasFiles && (n.unmounted == nil || orphans) { // it was put away, and the log will hear of that once more
+		n.log, n.pending, w.failedRecords = found, nil, nil
 		return
 	}
-	n.pending = append(w.lost, n.pending...)
-	w.lost = nil
+	n.pending = append(w.failedRecords, n.pending...)
+	w.failedRecords = nil
 	for {
-		if slices.EqualFunc(n.behind(found), n.behind(n.log), sameRecord) {
+		if slices.EqualFunc(n.unflushedRecords(found), n.unflushedRecords(n.log), sameRecord) {
 			break
 		}
-		if n.replacedInPart(found) {
+		if n.acceptTornWrite(found) {
 			break
 		}
 		if len(n.pending) == 0 {
 			n.c.fail("wal", "%s: its log has %s after a crash, and should have %s", n.name(), recordText(found), recordText(n.log))
 			break
 		}
-		n.write(1)
+		n.persistRecords(1)
 	}
 	n.pending = nil
 }
 
-// replacedInPart allows for a torn write in which a later record reached the disk and an earlier
+// acceptTornWrite allows for a torn write in which a later record reached the disk and an earlier
 // one did not: the log accepts neither, and drops the records that the later one replaces.
-func (n *node) replacedInPart(found []consensus.Mutation) bool {
+func (n *node) acceptTornWrite(found []consensus.Mutation) bool {
 	for _, m := range n.pending[min(1, len(n.pending)):] {
 		rest := slices.DeleteFunc(slices.Clone(n.log), func(old consensus.Mutation) bool { return m.Decree > 0 && old.Decree >= m.Decree })
-		if slices.EqualFunc(n.behind(found), n.behind(rest), sameRecord) {
+		if slices.EqualFunc(n.unflushedRecords(found), n.unflushedRecords(rest), sameRecord) {
 			n.log = rest
 			return true
 		}
@@ -243,20 +243,20 @@ func recordText(ms []consensus.Mutation) string {
 	return "[" + b.String() + " ]"
 }
 
-// failWrite has a write of the log fail, if there is anything to write.
-func (n *node) failWrite() {
+// failWALWrite has a write of the log fail, if there is anything to write.
+func (n *node) failWALWrite() {
 	w := n.wal
-	if err := w.begin(); err != nil || w.write == nil {
+	if err := w.startWrite(); err != nil || w.write == nil {
 		return
 	}
 	w.disk.Inject(disk.Fault{Op: disk.OpSync, Glob: "*.log"})
-	if _, err := w.complete(); err == nil {
+	if _, err := w.completeWrite(); err == nil {
 		n.c.fail("wal", "%s: a write whose sync failed is taken for done", n.name())
 	}
 	w.disk.ClearFaults()
-	w.lost = n.pending
-	w.flush()
-	if w.begin() != nil {
+	w.failedRecords = n.pending
+	w.flushNeighbour()
+	if w.startWrite() != nil {
 		n.c.fail("wal", "%s: no segment takes the place of one that failed", n.name())
 	}
 }

@@ -9,17 +9,17 @@ import (
 )
 
 // A history that an explorer prints can be replayed as a script.
-func TestStepsAreCommands(t *testing.T) {
+func TestPrintedStepsParseAsCommands(t *testing.T) {
 	for _, want := range []Step{
-		{Op: Live, A: -1, N: 300}, {Op: Propose, A: 1, N: 2}, {Op: Propose, A: -1, N: 1}, {Op: Kill, N: 3}, {Op: Boot, A: 2}, {Op: Cut, A: 1, B: meta},
-		{Op: Catch, A: -1, B: meta, Kind: Ask, N: 4}, {Op: Double, A: 2, B: 0, Kind: Kind(proto.ReplPrepare), N: 1}, {Op: Release, A: -1, N: 7},
+		{Op: RunFor, A: -1, N: 300}, {Op: Propose, A: 1, N: 2}, {Op: Propose, A: -1, N: 1}, {Op: Kill, N: 3}, {Op: Reboot, A: 2}, {Op: Cut, A: 1, B: meta},
+		{Op: Delay, A: -1, B: meta, Kind: Ask, N: 4}, {Op: Duplicate, A: 2, B: 0, Kind: Kind(proto.ReplPrepare), N: 1}, {Op: DeliverDelayed, A: -1, N: 7},
 		{Op: HandOver, A: 1, B: 2}, {Op: FailLog, A: 1}, {Op: Heal, A: -1},
 	} {
 		cmd, args, err := datadriven.ParseLine(want.String())
 		if err != nil {
 			t.Fatalf("%s: %v", want, err)
 		}
-		if got, ok := newWords(&datadriven.TestData{Cmd: cmd, CmdArgs: args}).step(); !ok || got != want {
+		if got, ok := newCommandArgs(&datadriven.TestData{Cmd: cmd, CmdArgs: args}).parseStep(); !ok || got != want {
 			t.Errorf("%s is read as %+v, %v", want, got, ok)
 		}
 	}
@@ -45,9 +45,9 @@ func TestSameSeedSameSession(t *testing.T) {
 }
 
 // A history is shrunk to the steps that its failure needs. The failure here is an impossible limit.
-func TestShrink(t *testing.T) {
-	f := Found{Plan: Plan{Nodes: 2, Want: 2, Min: 3, Bury: -1, Steps: []Step{{Op: Live, N: 100}, {Op: Propose, N: 1}, {Op: Kill}}}}
-	if f.Failure = f.Plan.Run(); f.Failure == nil || f.Failure.Kind != "live" {
+func TestShrinkRemovesUnneededSteps(t *testing.T) {
+	f := Counterexample{Plan: Plan{Nodes: 2, WantMembers: 2, MinMembers: 3, DeadNode: -1, Steps: []Step{{Op: RunFor, N: 100}, {Op: Propose, N: 1}, {Op: Kill}}}}
+	if f.Failure = f.Plan.Run(); f.Failure == nil || f.Failure.Checker != "live" {
 		t.Fatalf("a group that needs more members than it wants took a write: %v", f.Failure)
 	}
 	f.Shrink()
