@@ -24,17 +24,17 @@ var (
 // searchLimit bounds the search for a bug, in time of all processors together.
 const searchLimit = 120 * time.Second
 
-// known are seeds that found a bug for which the search is long. Nothing depends on them but how
+// knownSeeds are seeds that found a bug for which the search is long. Nothing depends on them but how
 // long this test takes.
-var known = map[duplicate.Bug]uint64{
+var knownSeeds = map[duplicate.Bug]uint64{
 	duplicate.GoOnFromCommitted: 3, duplicate.LogFromCopyEnd: 8, duplicate.ForgetWaiting: 26, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
 	duplicate.NewestOfBefore:  41,
 	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 198,
 }
 
-// eyes names for each bug the checker that must find it with all others turned off. Otherwise a
+// checkerFor names for each bug the checker that must find it with all others turned off. Otherwise a
 // faster checker could hide that it detects nothing.
-var eyes = map[duplicate.Bug]string{
+var checkerFor = map[duplicate.Bug]string{
 	duplicate.GoOnFromCommitted:    "acked",
 	duplicate.ConfirmUnanswered:    "equal",
 	duplicate.SkipGap:              "acked",
@@ -63,21 +63,21 @@ func TestPlantedBugs(t *testing.T) {
 			continue
 		}
 		t.Run(b.String(), func(t *testing.T) {
-			first := max(1, known[b])
+			first := max(1, knownSeeds[b])
 			if *freshFlag {
 				first = uint64(time.Now().UnixNano()) >> 16 << 8
 			}
 			began := processorTime()
 			plantedbug.Plant(b)
-			sum := campaign(first, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
-				o := provoke(b, seed)
-				o.Only = eyes[b]
+			sum := runSeeds(first, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
+				o := optionsForBug(b, seed)
+				o.OnlyChecker = checkerFor[b]
 				return o
 			})
 			took := processorTime() - began
 			plantedbug.Remove()
 			if sum.failed == nil {
-				t.Fatalf("%q does not find it in %d seeds from %d", eyes[b], sum.runs, first)
+				t.Fatalf("%q does not find it in %d seeds from %d", checkerFor[b], sum.runs, first)
 			}
 			if r := Run(sum.failed.Options); r.Failure != nil {
 				t.Errorf("seed %d fails without the bug too: %v", r.Options.Seed, r.Failure)
@@ -92,11 +92,11 @@ func TestPlantedBugsOfTheClock(t *testing.T) {
 	defer plantedbug.Remove()
 	plantedbug.Plant(clustertime.TrustLocalClock)
 	began := processorTime()
-	sum := campaign(1, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
+	sum := runSeeds(1, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
 		o := Draw(seed)
-		o.only()
+		o.limitFaultsTo()
 		o.withClockSteps(true)
-		o.Only = "future"
+		o.OnlyChecker = "future"
 		return o
 	})
 	plantedbug.Remove()
@@ -109,39 +109,39 @@ func TestPlantedBugsOfTheClock(t *testing.T) {
 	t.Logf("found by seed %d: %v", sum.failed.Options.Seed, sum.failed.Failure)
 }
 
-// provoke draws the options of a seed for a bug. Some need things together that are rare in plain
+// optionsForBug draws the options of a seed for a bug. Some need things together that are rare in plain
 // seeds.
-func provoke(b duplicate.Bug, seed uint64) Options {
+func optionsForBug(b duplicate.Bug, seed uint64) Options {
 	o := Draw(seed)
 	o.withClockSteps(false) // some bugs need skew between the clusters
 	for i := range o.Clusters {
 		o.Clusters[i].Storm = 8 * second
 	}
-	o.Restore = 0 // everything is sent again after it, which repairs the effects of other bugs
+	o.RestoreAfter = 0 // everything is sent again after it, which repairs the effects of other bugs
 	o.Redis = false
 	switch b {
 	case duplicate.IgnoreConflicts:
 		o.withRedis()
 	case duplicate.IgnoreWatermark, duplicate.ForgetReceipt, duplicate.KeepStream: // primaries change around a restore
-		o.Restore, o.Clusters[1].Splits, o.Round, o.Segments = 5*second, 0, 1<<10, 40
-		o.only(sim.FaultHandOver)
+		o.RestoreAfter, o.Clusters[1].Splits, o.RoundBytes, o.RetainedSegments = 5*second, 0, 1<<10, 40
+		o.limitFaultsTo(sim.FaultHandOver)
 	case duplicate.ConfirmUnanswered: // time has to run out, and the log to last
-		o.Cut, o.Gap, o.Think, o.Segments = 25*second, second, 30*millisecond, 40
-		o.only()
+		o.MaxCutTime, o.FaultInterval, o.ThinkTime, o.RetainedSegments = 25*second, second, 30*millisecond, 40
+		o.limitFaultsTo()
 	case duplicate.ClockStands:
-		o.Skew = 1500 * millisecond
+		o.MaxSkew = 1500 * millisecond
 	case duplicate.ForgetWaiting: // one of two clusters is away while primaries change
 		for len(o.Clusters) < 3 {
 			o.Clusters = append(o.Clusters, o.Clusters[0])
 		}
-		o.Cut, o.Gap, o.Segments = 25*second, 3*second, 20
-		o.only(sim.FaultHandOver, sim.FaultCrash)
+		o.MaxCutTime, o.FaultInterval, o.RetainedSegments = 25*second, 3*second, 20
+		o.limitFaultsTo(sim.FaultHandOver, sim.FaultCrash)
 	case duplicate.LoserAtOnce: // the winning write is lost
 		// The sender must confirm a round that has only losers, so writes are rare and the skew is large.
-		o.Clusters, o.Keys, o.Think, o.Skew, o.Value = o.Clusters[:2], 1, 300*millisecond, second, 20
-		o.Way, o.Loss, o.Gap, o.Segments, o.Round, o.Request = millisecond, 0, 1000*second, 400, 16<<10, 1000
+		o.Clusters, o.HashKeys, o.ThinkTime, o.MaxSkew, o.MaxValueBytes = o.Clusters[:2], 1, 300*millisecond, second, 20
+		o.LinkLatency, o.LossRate, o.FaultInterval, o.RetainedSegments, o.RoundBytes, o.RequestBytes = millisecond, 0, 1000*second, 400, 16<<10, 1000
 		o.Unguarded = true // a watermark always wins, so its request waits for the commit anyway
-		o.only(sim.FaultPartition)
+		o.limitFaultsTo(sim.FaultPartition)
 		for i := range o.Clusters {
 			c := &o.Clusters[i]
 			c.Gap, c.Storm, c.Partitions, c.Splits, c.Replicas, c.MinWrite = 2*second, 100*second, 1, 0, 3, 0
@@ -150,8 +150,8 @@ func provoke(b duplicate.Bug, seed uint64) Options {
 	return o
 }
 
-// only leaves long storms of some faults.
-func (o *Options) only(faults ...sim.Fault) {
+// limitFaultsTo leaves long storms of some faults.
+func (o *Options) limitFaultsTo(faults ...sim.Fault) {
 	for i := range o.Clusters {
 		c := &o.Clusters[i]
 		clear(c.On[:])

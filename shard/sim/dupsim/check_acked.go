@@ -10,9 +10,9 @@ import (
 func (r *run) checkAcked() {
 	for _, s := range r.sites {
 		have := s.contents()
-		for _, key := range slices.Sorted(maps.Keys(r.ledger.answers)) {
+		for _, key := range slices.Sorted(maps.Keys(r.ledger.newestAcked)) {
 			got, ok := have[key]
-			switch want := r.ledger.answers[key]; {
+			switch want := r.ledger.newestAcked[key]; {
 			case !ok && want.value == "": // deleted before others had the table
 			case !ok || got.timetag>>1 < want.timetag>>1:
 				r.fail("acked", "%q: cluster %d has %v, and %v was acknowledged", key, s.id, got, want)

@@ -13,7 +13,7 @@ func (r *run) checkEqual() {
 		all := maps.Clone(have)
 		maps.Copy(all, first)
 		for _, key := range slices.Sorted(maps.Keys(all)) {
-			if a, b := first[key], have[key]; a != b && !r.ledger.traceless(key, a, b) {
+			if a, b := first[key], have[key]; a != b && !r.ledger.differByPlainDelete(key, a, b) {
 				r.fail("equal", "%q: cluster 1 has %v, cluster %d has %v", key, a, s.id, b)
 			}
 		}

@@ -14,10 +14,10 @@ import (
 // settleKeys runs until the reapers have nothing left to do soon, and their writes have arrived.
 func (r *run) settleKeys() bool {
 	for range 40 {
-		if !r.runFor(5*second) || !r.arrive() {
+		if !r.runFor(5*second) || !r.drain() {
 			return false
 		}
-		if !slices.ContainsFunc(r.sites, (*site).hasWork) {
+		if !slices.ContainsFunc(r.sites, (*site).hasDueWork) {
 			return true
 		}
 	}
@@ -25,12 +25,12 @@ func (r *run) settleKeys() bool {
 	return false
 }
 
-// hasWork reports whether a cluster has an entry in a due index for the next minute.
-func (s *site) hasWork() bool {
+// hasDueWork reports whether a cluster has an entry in a due index for the next minute.
+func (s *site) hasDueWork() bool {
 	primaries, ok := s.primaries()
 	return !ok || slices.ContainsFunc(primaries, func(p *partition) bool {
 		due, err := keystore.FirstDue(p.Store(), p.FreshEnv(), 0)
-		return err != nil || due != 0 && due < p.server.time().Micros/1000+60_000
+		return err != nil || due != 0 && due < p.server.wallTime().Micros/1000+60_000
 	})
 }
 
@@ -59,25 +59,25 @@ func (r *run) checkKeys() {
 
 // checkKeys checks the keys of a partition, and adds their lasting records to live.
 func (p *partition) checkKeys(live map[string]record) {
-	s, w := p.server.site, p.work()
+	s, w := p.server.site, p.newRedisWork()
 	sim.EachRow(p.Store(), func(key, value []byte) {
 		if v, err := engine.ParseValue(engine.DataV1, value); err == nil && v.Expire == 0 && isRedis(key) {
-			live[string(key)] = stored(value)
+			live[string(key)] = parseRecord(value)
 		}
 	})
-	names := slices.Sorted(maps.Keys(s.run.kept.entries))
+	names := slices.Sorted(maps.Keys(s.run.streams.entries))
 	for i := range redisKeys {
 		names = append(names, fmt.Sprint("r", i))
 	}
 	for _, name := range names {
-		if !p.belongs(proto.KeyHash([]byte(name))) {
+		if !p.ownsHash(proto.KeyHash([]byte(name))) {
 			continue
 		}
 		w.Begin([]byte(name))
 		if problems := w.Check([]byte(name)); len(problems) > 0 {
 			s.run.fail("keys", "%s in cluster %d: %q", name, s.id, problems)
 		}
-		if got, want := w.Open([]byte(name)).Stream().Length, s.run.kept.entries[name]; got < want {
+		if got, want := w.Open([]byte(name)).Stream().Length, s.run.streams.entries[name]; got < want {
 			s.run.fail("keys", "%s has %d entries in cluster %d, and had %d when it became persistent", name, got, s.id, want)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 func (r *run) checkWinner() {
 	for _, s := range r.sites {
 		have := s.contents()
-		for _, key := range slices.Sorted(maps.Keys(r.ledger.winners)) {
-			want := r.ledger.winners[key]
+		for _, key := range slices.Sorted(maps.Keys(r.ledger.newestCommitted)) {
+			want := r.ledger.newestCommitted[key]
 			if got, ok := have[key]; got != want && (ok || want.value != "") {
 				r.fail("winner", "%q: cluster %d has %v, the newest write is %v", key, s.id, got, want)
 			}

@@ -17,20 +17,20 @@ func (o *Options) withClockSteps(on bool) {
 	}
 }
 
-// time returns the time by which a server stamps, sends and accepts writes. With clock steps that
+// wallTime returns the time by which a server stamps, sends and accepts writes. With clock steps that
 // is the cluster time of its keeper. Otherwise it is the true time with a skew that changes now and
 // then, which stands for the differences between clusters.
-func (sv *server) time() clustertime.Time {
+func (sv *server) wallTime() clustertime.Time {
 	s, machine := sv.site, sv.node.ID()
 	if s.run.o.ClockSteps {
 		t := sv.node.Time()
 		if sv.node.TimeMayBeWrong() {
-			s.run.excusedUntil = max(s.run.excusedUntil, t.Micros)
+			s.run.maxUntrustedMicros = max(s.run.maxUntrustedMicros, t.Micros)
 		}
 		return t
 	}
-	if s.run.storming && s.run.rng.IntN(5000) == 0 {
-		s.skews[machine] = s.run.rng.Int64N(2*s.run.o.Skew) - s.run.o.Skew
+	if s.run.faultsActive && s.run.rng.IntN(5000) == 0 {
+		s.skews[machine] = s.run.rng.Int64N(2*s.run.o.MaxSkew) - s.run.o.MaxSkew
 	}
 	return clustertime.Time{Micros: sim.Epoch + (s.run.world.Now()+s.skews[machine])/microsecond, Confirmed: true}
 }
@@ -44,7 +44,7 @@ func (r *run) checkTimestamp(cluster uint8, timestamp int64) {
 	ahead, limit := timestamp-sim.Epoch-r.world.Now()/microsecond, duplicate.FutureAfter.Microseconds()
 	switch {
 	case ahead <= limit:
-	case timestamp > r.excusedUntil+limit:
+	case timestamp > r.maxUntrustedMicros+limit:
 		r.fail("future", "cluster %d has committed a timestamp that is %d s ahead", cluster, ahead/1e6)
 	case r.failure == nil:
 		r.failure = errWrongMajority

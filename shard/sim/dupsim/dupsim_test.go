@@ -14,12 +14,12 @@ func TestSeed(t *testing.T) {
 	}
 	r := Run(Draw(*seedFlag))
 	t.Log(r.Options)
-	report(t, r)
-	t.Logf("%d events, %d s, %d writes acknowledged, %d requests merged, %d copies, hash %x", r.Events, r.Virtual/second, r.Acked, r.Merged, r.Copies, r.Hash)
+	reportFailure(t, r)
+	t.Logf("%d events, %d s, %d writes acknowledged, %d requests merged, %d copies, hash %x", r.Events, r.Elapsed/second, r.Acked, r.Merged, r.CopyRounds, r.Hash)
 }
 
-// report fails the test with all that is needed to understand and to replay a failure.
-func report(t *testing.T, r Result) {
+// reportFailure fails the test with all that is needed to understand and to replay a failure.
+func reportFailure(t *testing.T, r Result) {
 	t.Helper()
 	if r.Failure != nil {
 		t.Errorf("%v\n%v\nreplay: go test ./shard/sim/dupsim -run TestSeed -seed=%d -v", r.Options, r.Failure, r.Options.Seed)

@@ -12,10 +12,10 @@ import (
 
 // ledger knows of each key the newest write that any cluster has committed.
 type ledger struct {
-	writes  int
-	winners map[string]record
-	answers map[string]record // the newest acknowledged write of each key
-	plain   map[string]record // the newest deletion of each key that left no tombstone
+	lastNumber      int
+	newestCommitted map[string]record
+	newestAcked     map[string]record // the newest acknowledged write of each key
+	plainDeletes    map[string]record // the newest deletion of each key that left no tombstone
 }
 
 // record is the state of a key. An empty value means deleted.
@@ -25,20 +25,20 @@ type record struct {
 }
 
 func (l *ledger) init() {
-	l.winners, l.answers, l.plain = map[string]record{}, map[string]record{}, map[string]record{}
+	l.newestCommitted, l.newestAcked, l.plainDeletes = map[string]record{}, map[string]record{}, map[string]record{}
 }
 
-// traceless reports whether two clusters differ only by a deletion without a tombstone, which one
+// differByPlainDelete reports whether two clusters differ only by a deletion without a tombstone, which one
 // made before the duplication began and the other got from the log.
-func (l *ledger) traceless(key string, a, b record) bool {
-	deleted := l.plain[key]
+func (l *ledger) differByPlainDelete(key string, a, b record) bool {
+	deleted := l.plainDeletes[key]
 	return a == record{} && b == deleted || b == record{} && a == deleted
 }
 
-// number makes values differ.
-func (l *ledger) number() int {
-	l.writes++
-	return l.writes
+// nextNumber makes values differ.
+func (l *ledger) nextNumber() int {
+	l.lastNumber++
+	return l.lastNumber
 }
 
 // String describes the record.
@@ -53,8 +53,8 @@ func (w record) String() string {
 	return fmt.Sprintf("%s of cluster %d at %d", what, engine.TimetagCluster(w.timetag), engine.TimetagTimestamp(w.timetag)-sim.Epoch)
 }
 
-// stored parses a record in the format of a store.
-func stored(raw []byte) record {
+// parseRecord parses a record in the format of a store.
+func parseRecord(raw []byte) record {
 	v, err := engine.ParseValue(engine.DataV1, raw)
 	if err != nil {
 		invariant.Assertf(false, "a record: %v", err)
@@ -62,13 +62,13 @@ func stored(raw []byte) record {
 	return record{v.Timetag, string(v.User)}
 }
 
-// inBatch parses a record of a mutation. A deletion without a tombstone gets the mutation's
+// parseBatchRecord parses a record of a mutation. A deletion without a tombstone gets the mutation's
 // timestamp.
-func inBatch(at int64, cluster uint8, rec engine.Record) record {
+func parseBatchRecord(at int64, cluster uint8, rec engine.Record) record {
 	if rec.Delete {
 		return record{timetag: engine.Timetag(at, cluster, true)}
 	}
-	return stored(rec.Value)
+	return parseRecord(rec.Value)
 }
 
 func hashOf(key []byte) uint64 {
@@ -77,29 +77,29 @@ func hashOf(key []byte) uint64 {
 	return hash
 }
 
-// committed takes a mutation of a cluster. A later record of an equal timetag replaces the one
+// noteCommitted takes a mutation of a cluster. A later record of an equal timetag replaces the one
 // before.
-func (l *ledger) committed(cluster uint8, m *consensus.Mutation) {
+func (l *ledger) noteCommitted(cluster uint8, m *consensus.Mutation) {
 	for r := engine.ReadBatch(m.Batch); r.Next(); {
-		w := inBatch(m.Timestamp, cluster, r.Record())
-		if duplicate.IsWatermark(r.Record().Key) || w.timetag == erased || isRedis(r.Record().Key) {
+		w := parseBatchRecord(m.Timestamp, cluster, r.Record())
+		if duplicate.IsWatermark(r.Record().Key) || w.timetag == erasedTimetag || isRedis(r.Record().Key) {
 			continue
 		}
 		key := string(r.Record().Key)
 		if r.Record().Delete {
-			l.plain[key] = w
+			l.plainDeletes[key] = w
 		}
-		if old, ok := l.winners[key]; !ok || w.timetag>>1 >= old.timetag>>1 {
-			l.winners[key] = w
+		if old, ok := l.newestCommitted[key]; !ok || w.timetag>>1 >= old.timetag>>1 {
+			l.newestCommitted[key] = w
 		}
 	}
 }
 
-// acked records an acknowledged write. If it has a key twice, the last record counts.
-func (l *ledger) acked(timetag uint64, items []item) {
+// noteAcked records an acknowledged write. If it has a key twice, the last record counts.
+func (l *ledger) noteAcked(timetag uint64, items []item) {
 	for _, it := range items {
-		if timetag >= l.answers[string(it.key)].timetag {
-			l.answers[string(it.key)] = record{timetag, it.value}
+		if timetag >= l.newestAcked[string(it.key)].timetag {
+			l.newestAcked[string(it.key)] = record{timetag, it.value}
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 func (sv *server) tickReapers() {
 	sv.node.After(second, func() {
 		for r := range sv.node.Replicas {
-			sv.partition(r).reaper.Tick(true)
+			sv.partitionOf(r).reaper.Tick(true)
 		}
 		sv.tickReapers()
 	})
@@ -32,7 +32,7 @@ func (l reaperLoop) Now() int64 { return l.node.Clock() }
 
 func (l reaperLoop) Recent() int64 { return l.node.Clock() }
 
-func (l reaperLoop) Wall() clustertime.Time { return l.time() }
+func (l reaperLoop) Wall() clustertime.Time { return l.wallTime() }
 
 func (l reaperLoop) After(d time.Duration, fn func()) { l.node.After(int64(d), fn) }
 
@@ -44,7 +44,7 @@ func (l reaperLoop) Read(job readlane.Job) {
 // Writable and the following methods implement reaper.Replica.
 func (p *partition) Writable() bool { return p.Alive() && p.Machine().Role() == consensus.Primary }
 
-func (p *partition) Reign() int { return p.reigns }
+func (p *partition) Reign() int { return p.stepDowns }
 
 func (p *partition) Current() engine.Store {
 	if !p.Writable() || !p.Machine().MayRead(p.server.node.Clock()) {
@@ -57,7 +57,7 @@ func (p *partition) Hold() {}
 
 func (p *partition) Release() {}
 
-func (p *partition) FreshEnv() *rrdb.Env { return p.env(p.server.time().Micros) }
+func (p *partition) FreshEnv() *rrdb.Env { return p.env(p.server.wallTime().Micros) }
 
 func (p *partition) TakesBackgroundWrites() bool { return p.Current() != nil }
 
@@ -69,5 +69,5 @@ func (p *partition) Reap(from int64) {
 	var req proto.RedisRequest
 	err := req.DecodeArgs(redis.ReapArgs(from))
 	invariant.Assertf(err == nil, "a step of the reaper: %v", err)
-	p.command(&req, func([]byte) { p.server.site.run.reaped++ })
+	p.handleRedisWrite(&req, func([]byte) { p.server.site.run.reaperSteps++ })
 }

@@ -26,14 +26,14 @@ var redisCommands = [...][]string{
 
 const (
 	redisKeys = 8
-	// A client creates a stream with keptEntries that expires after keptLife milliseconds, and
+	// A client creates a stream with streamEntries that expires after streamTTLMillis milliseconds, and
 	// clients of all clusters try to make it persistent.
-	keptEntries = 3
-	keptLife    = 1500
+	streamEntries   = 3
+	streamTTLMillis = 1500
 )
 
-// keptStreams follows these streams.
-type keptStreams struct {
+// persistedStreams follows these streams.
+type persistedStreams struct {
 	created int
 	// entries has, for each stream that became persistent, the number that its client saw.
 	entries map[string]int64
@@ -45,22 +45,22 @@ func isRedis(raw []byte) bool {
 	return len(hash) > 0 && hash[0] != 'h'
 }
 
-// useRedis runs the Redis client of a cluster.
-func (s *site) useRedis() {
-	s.run.world.After(s.run.rng.Int64N(4*s.run.o.Think), func() {
-		if !s.run.quiet {
+// runRedisClient runs the Redis client of a cluster.
+func (s *site) runRedisClient() {
+	s.run.world.After(s.run.rng.Int64N(4*s.run.o.ThinkTime), func() {
+		if !s.run.clientsStopped {
 			s.issueRedis()
-			s.useRedis()
+			s.runRedisClient()
 		}
 	})
 }
 
 func (s *site) issueRedis() {
-	rng, kept := s.run.rng, &s.run.kept
+	rng, kept := s.run.rng, &s.run.streams
 	switch draw := rng.IntN(12); {
 	case draw == 0:
 		kept.created++
-		lines := append(slices.Repeat([]string{"xadd K * f v"}, keptEntries), fmt.Sprint("pexpire K ", keptLife))
+		lines := append(slices.Repeat([]string{"xadd K * f v"}, streamEntries), fmt.Sprint("pexpire K ", streamTTLMillis))
 		s.transact(fmt.Sprint("s", kept.created), lines, nil)
 	case draw < 3:
 		name := fmt.Sprint("s", kept.created-rng.IntN(4))
@@ -91,7 +91,7 @@ func (s *site) writeInPieces(name string) {
 		p.First, p.Last, p.Items = p.Number == 0, p.Number == 1, []keystore.Item{{Name: element, Value: element}}
 		req.Commands = resp.AppendCommand(req.Commands, []byte(keystore.KeyWrite), req.HashKey, p.AppendTo(nil))
 	}
-	s.request(&req, nil)
+	s.sendRedis(&req, nil)
 }
 
 // transact runs command lines on a key. done, unless nil, gets the replies if they are
@@ -107,17 +107,17 @@ func (s *site) transact(name string, lines []string, done func([]resp.Reply)) {
 		}
 		req.Commands = resp.AppendCommand(req.Commands, words...)
 	}
-	s.request(&req, done)
+	s.sendRedis(&req, done)
 }
 
-func (s *site) request(req *proto.RedisRequest, done func([]resp.Reply)) {
+func (s *site) sendRedis(req *proto.RedisRequest, done func([]resp.Reply)) {
 	hash := proto.KeyHash(req.HashKey)
-	s.reach(hash, func(sv *server, g proto.GPID) {
+	s.route(hash, func(sv *server, g proto.GPID) {
 		p := sv.admit(g, hash, func() {}, func(proto.ErrCode) {})
-		if p == nil || !p.belongs(hash) {
+		if p == nil || !p.ownsHash(hash) {
 			return
 		}
-		p.command(req, func(text []byte) {
+		p.handleRedisWrite(req, func(text []byte) {
 			all, err := resp.Decode(text)
 			invariant.Assertf(err == nil, "a reply: %v", err)
 			s.run.acked++
@@ -128,10 +128,10 @@ func (s *site) request(req *proto.RedisRequest, done func([]resp.Reply)) {
 	})
 }
 
-// work prepares an evaluation on the store and the writes in flight.
-func (p *partition) work() *redis.Work {
+// newRedisWork prepares an evaluation on the store and the writes in flight.
+func (p *partition) newRedisWork() *redis.Work {
 	w, f := new(redis.Work), &flightView{values: map[string][]byte{}}
-	for key, write := range p.flight {
+	for key, write := range p.inFlight {
 		if write.decree > p.Machine().Committed() {
 			f.values[key] = write.value
 			f.keys.Add([]byte(key))
@@ -158,12 +158,12 @@ func (f *flightView) Look(key []byte) (engine.Outcome, []byte, bool) {
 	return engine.Found, value, ok
 }
 
-// flush appends the writes of an evaluation to a mutation with a timestamp.
-func (p *partition) flush(w *redis.Work, at int64, b *engine.BatchBuilder) {
+// appendRedisWrites appends the writes of an evaluation to a mutation with a timestamp.
+func (p *partition) appendRedisWrites(w *redis.Work, at int64, b *engine.BatchBuilder) {
 	invariant.Assertf(!w.Stopped(), "an evaluation has stopped: %v", w.Err)
 	w.Env.TimestampUS = at
 	if !w.Idle() {
-		p.newest = max(p.newest, at)
+		p.timestampBound = max(p.timestampBound, at)
 	}
 	w.Flush(b)
 	if due := w.NextDue(); due != 0 {
@@ -171,15 +171,15 @@ func (p *partition) flush(w *redis.Work, at int64, b *engine.BatchBuilder) {
 	}
 }
 
-// command models a REDIS_WRITE. done gets the reply once it is committed.
-func (p *partition) command(req *proto.RedisRequest, done func(reply []byte)) {
+// handleRedisWrite models a REDIS_WRITE. done gets the reply once it is committed.
+func (p *partition) handleRedisWrite(req *proto.RedisRequest, done func(reply []byte)) {
 	if p.Current() == nil {
 		return
 	}
-	w, at := p.work(), p.timestamp()
+	w, at := p.newRedisWork(), p.nextTimestamp()
 	w.Evaluate(req)
 	var b engine.BatchBuilder
-	p.flush(w, at, &b)
+	p.appendRedisWrites(w, at, &b)
 	p.propose(at, &b, func(err proto.ErrCode) {
 		if err == proto.ErrOK {
 			done(w.Out.B)

@@ -10,33 +10,33 @@ import (
 	"pegasus/shard/sim"
 )
 
-// restPatience is how long the backlog may fail to reach a new minimum after all faults have ended.
+// drainTimeout is how long the backlog may fail to reach a new minimum after all faults have ended.
 // Draining it takes longer than that in total where rounds are small and links are slow.
-const restPatience = 120 * second
+const drainTimeout = 120 * second
 
-// arrive runs until nothing is left to send, and reports whether that was reached.
-func (r *run) arrive() bool {
+// drain runs until nothing is left to send, and reports whether that was reached.
+func (r *run) drain() bool {
 	why, left, least := "", proto.Decree(0), proto.Decree(math.MaxInt64)
-	for until := r.world.Now() + restPatience; r.world.Now() < until; {
+	for until := r.world.Now() + drainTimeout; r.world.Now() < until; {
 		if !r.runFor(200 * millisecond) {
 			return false
 		}
-		if why, left = r.busy(); why == "" {
+		if why, left = r.backlog(); why == "" {
 			return true
 		}
 		if left < least {
-			least, until = left, r.world.Now()+restPatience
+			least, until = left, r.world.Now()+drainTimeout
 		}
 	}
-	r.fail("live", "nothing more has arrived for %d s, long after all faults ended: %s", restPatience/second, why)
+	r.fail("live", "nothing more has arrived for %d s, long after all faults ended: %s", drainTimeout/second, why)
 	return false
 }
 
-// busy names a partition with unsent mutations, or "", and returns the total backlog.
-func (r *run) busy() (why string, left proto.Decree) {
+// backlog names a partition with unsent mutations, or "", and returns the total backlog.
+func (r *run) backlog() (why string, left proto.Decree) {
 	for _, s := range r.sites {
 		for part := range s.sim.Partitions() {
-			what, more := s.behind(proto.GPID{App: sim.TableID, Part: int32(part)})
+			what, more := s.partitionBacklog(proto.GPID{App: sim.TableID, Part: int32(part)})
 			left += more
 			if what != "" && why == "" {
 				why = fmt.Sprintf("cluster %d, partition %d: %s", s.id, part, what)
@@ -46,8 +46,8 @@ func (r *run) busy() (why string, left proto.Decree) {
 	return why, left
 }
 
-// behind is busy for one partition. An unknown backlog counts as larger than any other.
-func (s *site) behind(g proto.GPID) (why string, left proto.Decree) {
+// partitionBacklog is busy for one partition. An unknown backlog counts as larger than any other.
+func (s *site) partitionBacklog(g proto.GPID) (why string, left proto.Decree) {
 	const unknown = 1 << 32
 	why, left = "its primary does not run", unknown
 	machine := s.sim.Primary(g)
@@ -60,8 +60,8 @@ func (s *site) behind(g proto.GPID) (why string, left proto.Decree) {
 		if !ok || r.Machine().Role() != consensus.Primary {
 			return
 		}
-		p, m := sv.partition(r), r.Machine()
-		states := p.duplicated.States(m.Committed(), n.Clock())
+		p, m := sv.partitionOf(r), r.Machine()
+		states := p.position.States(m.Committed(), n.Clock())
 		why, left = "", 0
 		if len(states) < len(s.run.sites)-1 {
 			left = unknown
@@ -88,8 +88,8 @@ func (s *site) contents() map[string]record {
 				return
 			}
 			sim.EachRow(r.Store(), func(key, value []byte) {
-				if home := s.sim.Home(hashOf(key)); home == g && !isRedis(key) && !duplicate.IsWatermark(key) && stored(value).timetag != erased { // a split leaves more behind
-					all[string(key)] = stored(value)
+				if home := s.sim.Home(hashOf(key)); home == g && !isRedis(key) && !duplicate.IsWatermark(key) && parseRecord(value).timetag != erasedTimetag { // a split leaves more behind
+					all[string(key)] = parseRecord(value)
 				}
 			})
 		})

@@ -7,15 +7,15 @@ import (
 	"pegasus/shard/sim"
 )
 
-// erased is the timetag of a record that goBack has removed: a tombstone that is older than any
+// erasedTimetag is the timetag of a record that restore has removed: a tombstone that is older than any
 // write and that no cluster sends. A plain deletion would be duplicated as a write of this cluster.
-var erased = engine.Timetag(0, 127, true)
+var erasedTimetag = engine.Timetag(0, 127, true)
 
-// goBack models a restore from a snapshot that is older than the duplications: each partition loses
+// restore models a restore from a snapshot that is older than the duplications: each partition loses
 // all records of other clusters, watermarks included. The cluster's own writes stay, since nothing
 // promises that they survive a restore. It waits until every sender has a receipt.
-func (s *site) goBack() {
-	if !s.run.storming {
+func (s *site) restore() {
+	if !s.run.faultsActive {
 		return
 	}
 	primaries, ready := s.primaries()
@@ -26,7 +26,7 @@ func (s *site) goBack() {
 		ready = ready && (other == s || other.hasReceipts())
 	}
 	if !ready {
-		s.run.world.After(7*millisecond, s.goBack)
+		s.run.world.After(7*millisecond, s.restore)
 		return
 	}
 	s.restores++
@@ -42,7 +42,7 @@ func (s *site) primaries() (list []*partition, ok bool) {
 		if machine := s.sim.Primary(g); machine >= 0 {
 			s.sim.Reach(machine, func(n sim.Node) {
 				if r, ok := n.Replica(g); ok && r.Machine().Role() == consensus.Primary {
-					list = append(list, s.servers[machine].partition(r))
+					list = append(list, s.servers[machine].partitionOf(r))
 				}
 			})
 		}
@@ -54,7 +54,7 @@ func (s *site) primaries() (list []*partition, ok bool) {
 func (s *site) hasReceipts() bool {
 	primaries, ok := s.primaries()
 	for _, p := range primaries {
-		states := p.duplicated.States(p.Machine().Committed(), p.server.node.Clock())
+		states := p.position.States(p.Machine().Committed(), p.server.node.Clock())
 		ok = ok && len(states) == len(s.run.sites)-1
 		for _, st := range states {
 			ok = ok && st.Receipt.Mark != 0
@@ -67,10 +67,10 @@ func (s *site) hasReceipts() bool {
 func (p *partition) eraseForeign() {
 	var b engine.BatchBuilder
 	sim.EachRow(p.Store(), func(key, value []byte) {
-		if origin := engine.TimetagCluster(stored(value).timetag); origin != 0 && origin != p.server.site.id {
-			b.Tombstone(key, erased)
+		if origin := engine.TimetagCluster(parseRecord(value).timetag); origin != 0 && origin != p.server.site.id {
+			b.Tombstone(key, erasedTimetag)
 		}
 	})
-	p.duplicated.ForgetWatermarks()
-	p.propose(p.timestamp(), &b, func(proto.ErrCode) {})
+	p.position.ForgetWatermarks()
+	p.propose(p.nextTimestamp(), &b, func(proto.ErrCode) {})
 }

@@ -13,24 +13,24 @@ import (
 
 // run is one simulation of all clusters.
 type run struct {
-	o        Options
-	world    *sim.World
-	rng      *rand.Rand
-	sites    []*site
-	ways     [][]link // from, to
-	storming bool
-	quiet    bool  // clients write nothing new
-	keys     []int // hash keys in use
-	ledger   ledger
-	kept     keptStreams
-	failure  error
-	// excusedUntil is the latest time that a server has used while its time was allowed to be wrong.
-	excusedUntil int64
+	o              Options
+	world          *sim.World
+	rng            *rand.Rand
+	sites          []*site
+	links          [][]link // from, to
+	faultsActive   bool
+	clientsStopped bool  // clients write nothing new
+	hotKeys        []int // hash keys in use
+	ledger         ledger
+	streams        persistedStreams
+	failure        error
+	// maxUntrustedMicros is the latest time that a server has used while its time was allowed to be wrong.
+	maxUntrustedMicros int64
 
 	acked       int // writes of clients
-	copies      int // rounds of a partition that sent records of its store
+	copyRounds  int // rounds of a partition that sent records of its store
 	merged      int // requests of other clusters
-	reaped      int // steps of reapers
+	reaperSteps int // steps of reapers
 	falseAlarms int // watermarks that were found behind in a cluster that has not gone back
 }
 
@@ -40,30 +40,30 @@ type Result struct {
 	Failure error  // nil: none
 	Hash    uint64 // of all that happened
 	Events  uint64
-	Virtual int64 // nanoseconds simulated
+	Elapsed int64 // nanoseconds simulated
 	// Acked counts writes of clients, Merged requests of other clusters, and Copies rounds in which
 	// a partition sent records of its store.
-	Acked, Merged, Copies int
-	// Reaped counts the steps of reapers, and Kept the streams that clients saved from them.
-	Reaped, Kept int
-	Restored     bool // a cluster has gone back
-	Excused      bool // the run has ended early; see errWrongMajority
+	Acked, Merged, CopyRounds int
+	// ReaperSteps counts the steps of reapers, and Kept the streams that clients saved from them.
+	ReaperSteps, PersistedStreams int
+	Restored                      bool // a cluster has gone back
+	NoVerdict                     bool // the run has ended early; see errWrongMajority
 }
 
 // Violation is what a checker has found.
 type Violation struct {
-	Kind string // of checker
-	What string
+	Checker string // of checker
+	Text    string
 }
 
 // Error describes the violation in one line.
-func (v *Violation) Error() string { return v.Kind + ": " + v.What }
+func (v *Violation) Error() string { return v.Checker + ": " + v.Text }
 
 // Run runs one seed's options.
 func Run(o Options) (res Result) {
-	r := &run{o: o, world: new(sim.World), rng: rand.New(rand.NewPCG(o.Seed, 0xd1)), keys: make([]int, o.Keys)}
+	r := &run{o: o, world: new(sim.World), rng: rand.New(rand.NewPCG(o.Seed, 0xd1)), hotKeys: make([]int, o.HashKeys)}
 	r.ledger.init()
-	r.kept.entries = map[string]int64{}
+	r.streams.entries = map[string]int64{}
 	names := make(map[string]duplication.RemoteCluster, len(o.Clusters))
 	for i := range o.Clusters {
 		names[clusterName(i)] = duplication.RemoteCluster{ID: int32(i + 1), Metas: []string{clusterName(i)}}
@@ -71,17 +71,17 @@ func Run(o Options) (res Result) {
 	for i, c := range o.Clusters {
 		s := &site{run: r, index: i, id: uint8(i + 1), servers: make([]*server, c.Nodes), skews: make([]int64, c.Nodes)}
 		for n := range s.skews {
-			s.skews[n] = r.rng.Int64N(2*o.Skew) - o.Skew
+			s.skews[n] = r.rng.Int64N(2*o.MaxSkew) - o.MaxSkew
 		}
 		s.sim = r.world.Add(c, duplication.Options{ID: int32(s.id), Clusters: names}, s)
 		r.sites = append(r.sites, s)
-		r.ways = append(r.ways, make([]link, len(o.Clusters)))
+		r.links = append(r.links, make([]link, len(o.Clusters)))
 	}
-	r.guarded(r.live)
-	res = Result{Options: o, Failure: r.failure, Events: r.world.Events(), Virtual: r.world.Now(), Acked: r.acked, Merged: r.merged, Copies: r.copies}
-	res.Reaped, res.Kept = r.reaped, len(r.kept.entries)
+	r.catchPanic(r.runPhases)
+	res = Result{Options: o, Failure: r.failure, Events: r.world.Events(), Elapsed: r.world.Now(), Acked: r.acked, Merged: r.merged, CopyRounds: r.copyRounds}
+	res.ReaperSteps, res.PersistedStreams = r.reaperSteps, len(r.streams.entries)
 	if errors.Is(r.failure, errWrongMajority) {
-		res.Failure, res.Excused = nil, true
+		res.Failure, res.NoVerdict = nil, true
 	}
 	for _, s := range r.sites {
 		res.Hash = res.Hash*0x9fb21c651e98df25 + s.sim.Hash()
@@ -92,8 +92,8 @@ func Run(o Options) (res Result) {
 
 func clusterName(i int) string { return fmt.Sprintf("c%d", i+1) }
 
-// guarded turns a panic, which is how cores say that an invariant is broken, into a failure.
-func (r *run) guarded(do func()) {
+// catchPanic turns a panic, which is how cores say that an invariant is broken, into a failure.
+func (r *run) catchPanic(do func()) {
 	defer func() {
 		if p := recover(); p != nil && r.failure == nil {
 			r.failure = &Violation{"panic", fmt.Sprintf("%v\n%s", p, debug.Stack())}
@@ -102,14 +102,14 @@ func (r *run) guarded(do func()) {
 	do()
 }
 
-func (r *run) fail(kind, format string, args ...any) {
-	if r.failure == nil && (r.o.Only == "" || r.o.Only == kind || kind == "live") {
-		r.failure = &Violation{kind, fmt.Sprintf(format, args...)}
+func (r *run) fail(checker, format string, args ...any) {
+	if r.failure == nil && (r.o.OnlyChecker == "" || r.o.OnlyChecker == checker || checker == "live") {
+		r.failure = &Violation{checker, fmt.Sprintf(format, args...)}
 	}
 }
 
-// each runs one phase on every cluster, and reports whether none has failed.
-func (r *run) each(do func(*site)) bool {
+// eachSite runs one phase on every cluster, and reports whether none has failed.
+func (r *run) eachSite(do func(*site)) bool {
 	for _, s := range r.sites {
 		do(s)
 		for _, s := range r.sites {
@@ -126,36 +126,36 @@ func (r *run) each(do func(*site)) bool {
 
 func (r *run) runFor(d int64) bool {
 	until := r.world.Now() + d
-	return r.each(func(s *site) { s.sim.RunFor(max(0, until-r.world.Now())) })
+	return r.eachSite(func(s *site) { s.sim.RunFor(max(0, until-r.world.Now())) })
 }
 
-// live runs the phases: setup, faults, healing, draining, and then the checkers.
-func (r *run) live() {
-	if !r.each(func(s *site) { s.sim.Begin() }) {
+// runPhases runs the phases: setup, faults, healing, draining, and then the checkers.
+func (r *run) runPhases() {
+	if !r.eachSite(func(s *site) { s.sim.Begin() }) {
 		return
 	}
-	if r.o.Early {
-		r.sites[0].write()
+	if r.o.DataBeforeDuplication {
+		r.sites[0].startClients()
 		if !r.runFor(3 * second) {
 			return
 		}
 	}
-	joined := r.each(func(s *site) { s.join() }) && r.runFor(second)
+	joined := r.eachSite(func(s *site) { s.addDuplications() }) && r.runFor(second)
 	if !joined {
 		return
 	}
 	for i, s := range r.sites {
-		if i > 0 || !r.o.Early {
-			s.write()
+		if i > 0 || !r.o.DataBeforeDuplication {
+			s.startClients()
 		}
 		if r.o.Redis {
-			s.useRedis()
+			s.runRedisClient()
 		}
 	}
-	r.storming = true
-	r.world.After(r.rng.Int64N(r.o.Gap), r.troubleWays)
-	if r.o.Restore > 0 {
-		r.world.After(r.o.Restore, r.sites[1].goBack)
+	r.faultsActive = true
+	r.world.After(r.rng.Int64N(r.o.FaultInterval), r.injectLinkFaults)
+	if r.o.RestoreAfter > 0 {
+		r.world.After(r.o.RestoreAfter, r.sites[1].restore)
 	}
 	for _, s := range r.sites {
 		s.sim.Storm()
@@ -163,15 +163,15 @@ func (r *run) live() {
 	if !r.runFor(r.o.Clusters[0].Storm) {
 		return
 	}
-	r.storming = false
-	for _, ways := range r.ways {
-		clear(ways)
+	r.faultsActive = false
+	for _, links := range r.links {
+		clear(links)
 	}
-	if !r.each(func(s *site) { s.sim.Heal() }) || !r.each(func(s *site) { s.sim.Settle(120 * second) }) {
+	if !r.eachSite(func(s *site) { s.sim.Heal() }) || !r.eachSite(func(s *site) { s.sim.Settle(120 * second) }) {
 		return
 	}
-	r.quiet = true
-	if r.arrive() && (!r.o.Redis || r.settleKeys()) && r.each(func(s *site) { s.sim.Rest() }) {
+	r.clientsStopped = true
+	if r.drain() && (!r.o.Redis || r.settleKeys()) && r.eachSite(func(s *site) { s.sim.Rest() }) {
 		r.checkAcked()
 		r.checkEqual()
 		r.checkWinner()
@@ -184,8 +184,8 @@ func (r *run) live() {
 	}
 }
 
-// join has operators duplicate the table to all others.
-func (s *site) join() {
+// addDuplications has operators duplicate the table to all others.
+func (s *site) addDuplications() {
 	table := sim.TableName
 	for _, to := range s.run.sites {
 		if to == s {

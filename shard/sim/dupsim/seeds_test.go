@@ -15,35 +15,35 @@ import (
 
 // totals adds up what a campaign did.
 type totals struct {
-	runs, acked, merged, copies int
-	excused                     int
-	virtual                     int64
-	failed                      *Result // of the lowest seed, if any
+	runs, acked, merged, copyRounds int
+	noVerdict                       int
+	elapsed                         int64
+	failed                          *Result // of the lowest seed, if any
 }
 
-// campaign runs seeds from first on, some at a time, until one fails or enough says so.
-func campaign(first uint64, atATime int, enough func() bool, options func(seed uint64) Options) totals {
+// runSeeds runs seeds from first on, some at a time, until one fails or enough says so.
+func runSeeds(first uint64, parallel int, stop func() bool, options func(seed uint64) Options) totals {
 	var mu sync.Mutex
 	var sum totals
 	var wg sync.WaitGroup
 	next := first
-	for range atATime {
+	for range parallel {
 		wg.Go(func() {
 			mu.Lock()
 			defer mu.Unlock()
-			for sum.failed == nil && !enough() {
+			for sum.failed == nil && !stop() {
 				seed := next
 				next++
 				mu.Unlock()
 				r := Run(options(seed))
 				mu.Lock()
-				sum.runs, sum.virtual = sum.runs+1, sum.virtual+r.Virtual
-				sum.acked, sum.merged, sum.copies = sum.acked+r.Acked, sum.merged+r.Merged, sum.copies+r.Copies
-				if r.Excused {
-					sum.excused++
+				sum.runs, sum.elapsed = sum.runs+1, sum.elapsed+r.Elapsed
+				sum.acked, sum.merged, sum.copyRounds = sum.acked+r.Acked, sum.merged+r.Merged, sum.copyRounds+r.CopyRounds
+				if r.NoVerdict {
+					sum.noVerdict++
 				}
 				var v *Violation
-				seen := r.Options.Only == "" || errors.As(r.Failure, &v) && v.Kind == r.Options.Only
+				seen := r.Options.OnlyChecker == "" || errors.As(r.Failure, &v) && v.Checker == r.Options.OnlyChecker
 				if r.Failure != nil && seen && (sum.failed == nil || seed < sum.failed.Options.Seed) {
 					sum.failed = &r
 				}
@@ -69,11 +69,11 @@ func TestFixedSeeds(t *testing.T) {
 	copies := 0
 	for _, seed := range fixedSeeds {
 		r := Run(Draw(seed))
-		report(t, r)
-		if r.Excused != (seed == wrongMajoritySeed) {
-			t.Errorf("seed %d: ended without a verdict: %v", seed, r.Excused)
+		reportFailure(t, r)
+		if r.NoVerdict != (seed == wrongMajoritySeed) {
+			t.Errorf("seed %d: ended without a verdict: %v", seed, r.NoVerdict)
 		}
-		copies += r.Copies
+		copies += r.CopyRounds
 	}
 	if copies == 0 {
 		t.Error("the log was never too short")
@@ -82,7 +82,7 @@ func TestFixedSeeds(t *testing.T) {
 
 var redisSeeds = flag.Uint64("redis-seeds", 3, "seeds of TestRedisKeys")
 
-func TestRedisKeys(t *testing.T) {
+func TestRedisKeysConvergeBesideReapers(t *testing.T) {
 	reaped, kept := 0, 0
 	seeds := []uint64{
 		239,              // a copy of recent changes must include the weak tombstone of a string
@@ -93,8 +93,8 @@ func TestRedisKeys(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		r := Run(Draw(seed))
-		report(t, r)
-		reaped, kept = reaped+r.Reaped, kept+r.Kept
+		reportFailure(t, r)
+		reaped, kept = reaped+r.ReaperSteps, kept+r.PersistedStreams
 	}
 	if reaped == 0 || kept == 0 {
 		t.Errorf("%d steps of reapers, %d streams saved from them", reaped, kept)
@@ -121,10 +121,10 @@ func TestFreshSeeds(t *testing.T) {
 		t.Skip("fresh seeds: make sim runs them")
 	}
 	first, until := uint64(time.Now().UnixNano())>>16<<8, time.Now().Add(time.Duration(seconds)*time.Second)
-	sum := campaign(first, runtime.GOMAXPROCS(0), func() bool { return time.Now().After(until) }, Draw)
+	sum := runSeeds(first, runtime.GOMAXPROCS(0), func() bool { return time.Now().After(until) }, Draw)
 	t.Logf("%d seeds from %d, %d without a verdict: %.1f simulated hours, %d writes acknowledged, %d requests merged, %d rounds with records of stores",
-		sum.runs, first, sum.excused, float64(sum.virtual)/float64(3600*second), sum.acked, sum.merged, sum.copies)
+		sum.runs, first, sum.noVerdict, float64(sum.elapsed)/float64(3600*second), sum.acked, sum.merged, sum.copyRounds)
 	if sum.failed != nil {
-		report(t, *sum.failed)
+		reportFailure(t, *sum.failed)
 	}
 }

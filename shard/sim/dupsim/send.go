@@ -9,12 +9,12 @@ import (
 
 // Pauses of a client of another cluster, and how long it waits for one answer.
 const (
-	again    = 20 * millisecond
-	patience = second
+	retryPause     = 20 * millisecond
+	attemptTimeout = second
 )
 
-// send sends the requests of a round. done is called when all are answered, or on a timeout.
-func (sv *server) send(round *duplicate.Round, to *site, done func()) {
+// sendRound sends the requests of a round. done is called when all are answered, or on a timeout.
+func (sv *server) sendRound(round *duplicate.Round, to *site, done func()) {
 	requests := round.Requests()
 	began, left, ended := sv.node.Clock(), len(requests), false
 	end := func() {
@@ -32,7 +32,7 @@ func (sv *server) send(round *duplicate.Round, to *site, done func()) {
 	}
 	answered := make([]bool, len(requests))
 	for i, q := range requests {
-		d := &delivery{from: sv, to: to, hash: q.Hash(), args: q.Args(), over: func() bool { return ended }}
+		d := &delivery{from: sv, to: to, hash: q.Hash(), args: q.Args(), roundEnded: func() bool { return ended }}
 		d.done = func(verdict []byte) {
 			if ended {
 				return
@@ -43,7 +43,7 @@ func (sv *server) send(round *duplicate.Round, to *site, done func()) {
 				end()
 			}
 		}
-		d.try()
+		d.sendAttempt()
 	}
 	sv.node.After(int64(duplicate.SendTimeout), func() {
 		if ended {
@@ -60,41 +60,41 @@ func (sv *server) send(round *duplicate.Round, to *site, done func()) {
 
 // delivery is a request on its way to another cluster, in one attempt after the other.
 type delivery struct {
-	from *server
-	to   *site
-	hash uint64
-	args []byte
-	turn int // counts attempts; answers to earlier ones are ignored
-	over func() bool
-	done func(verdict []byte)
+	from       *server
+	to         *site
+	hash       uint64
+	args       []byte
+	attempt    int // counts attempts; answers to earlier ones are ignored
+	roundEnded func() bool
+	done       func(verdict []byte)
 }
 
-func (d *delivery) try() {
-	if d.over() {
+func (d *delivery) sendAttempt() {
+	if d.roundEnded() {
 		return
 	}
-	d.turn++
-	turn, r, from := d.turn, d.from.site.run, d.from
-	ended := func(pause int64) {
-		if d.turn == turn {
-			d.turn++
-			from.node.After(pause, d.try)
+	d.attempt++
+	attempt, r, from := d.attempt, d.from.site.run, d.from
+	retryAfter := func(pause int64) {
+		if d.attempt == attempt {
+			d.attempt++
+			from.node.After(pause, d.sendAttempt)
 		}
 	}
 	restores := d.to.restores
-	r.carry(from.site, d.to, func() {
-		d.to.reach(d.hash, func(sv *server, g proto.GPID) {
+	r.transmit(from.site, d.to, func() {
+		d.to.route(d.hash, func(sv *server, g proto.GPID) {
 			if d.to.restores != restores {
 				return // no connection outlives the restore of a cluster
 			}
-			sv.receive(g, d.args, func(err proto.ErrCode, verdict []byte) {
-				r.carry(d.to, from.site, func() {
+			sv.handleDuplicate(g, d.args, func(err proto.ErrCode, verdict []byte) {
+				r.transmit(d.to, from.site, func() {
 					from.node.After(0, func() {
 						switch {
 						case err != proto.ErrOK:
-							ended(again)
-						case d.turn == turn:
-							d.turn++
+							retryAfter(retryPause)
+						case d.attempt == attempt:
+							d.attempt++
 							d.done(verdict)
 						}
 					})
@@ -102,5 +102,5 @@ func (d *delivery) try() {
 			})
 		})
 	})
-	from.node.After(patience+4*r.o.Way, func() { ended(0) })
+	from.node.After(attemptTimeout+4*r.o.LinkLatency, func() { retryAfter(0) })
 }

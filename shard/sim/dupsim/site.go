@@ -12,14 +12,14 @@ import (
 
 // site is a cluster.
 type site struct {
-	run      *run
-	index    int
-	id       uint8 // in timetags
-	sim      *sim.Sim
-	servers  []*server // by machine, of its newest process
-	skews    []int64   // of their clocks
-	joined   bool      // it has a duplication
-	restores int       // how often it was restored
+	run            *run
+	index          int
+	id             uint8 // in timetags
+	sim            *sim.Sim
+	servers        []*server // by machine, of its newest process
+	skews          []int64   // of their clocks
+	hasDuplication bool      // it has a duplication
+	restores       int       // how often it was restored
 }
 
 // identity returns the UUIDs of the cluster and its table.
@@ -29,10 +29,10 @@ func (s *site) identity() duplicate.Identity {
 
 // Start is called when a process starts on a node.
 func (s *site) Start(n sim.Node) sim.Process {
-	sv := &server{site: s, node: n, parts: map[proto.GPID]*partition{}, rounds: map[int32]bool{}}
+	sv := &server{site: s, node: n, parts: map[proto.GPID]*partition{}, activeRounds: map[int32]bool{}}
 	s.servers[n.ID()] = sv
-	sv.look()
-	sv.report()
+	sv.schedulePoll()
+	sv.scheduleReport()
 	if s.run.o.Redis {
 		sv.tickReapers()
 	}
@@ -41,26 +41,26 @@ func (s *site) Start(n sim.Node) sim.Process {
 
 // Committed is told of each mutation that a replica commits.
 func (s *site) Committed(_ int, m *consensus.Mutation) {
-	s.run.ledger.committed(s.id, m)
+	s.run.ledger.noteCommitted(s.id, m)
 	s.run.checkTimestamp(s.id, m.Timestamp)
 }
 
 // clientTimeout is after how long a client gives a write up.
 const clientTimeout = second
 
-// writers is how many clients a cluster has.
-const writers = 3
+// clientsPerCluster is how many clients a cluster has.
+const clientsPerCluster = 3
 
-func (s *site) write() {
-	for range writers {
-		s.next()
+func (s *site) startClients() {
+	for range clientsPerCluster {
+		s.scheduleWrite()
 	}
 }
 
-func (s *site) next() {
-	s.run.world.After(s.run.rng.Int64N(2*s.run.o.Think), func() {
-		if !s.run.quiet {
-			s.issue()
+func (s *site) scheduleWrite() {
+	s.run.world.After(s.run.rng.Int64N(2*s.run.o.ThinkTime), func() {
+		if !s.run.clientsStopped {
+			s.issueWrite()
 		}
 	})
 }
@@ -71,25 +71,25 @@ type item struct {
 	value string
 }
 
-// hot draws one of the hash keys that all clients write. Occasionally a key is retired for a new
+// drawHashKey draws one of the hash keys that all clients write. Occasionally a key is retired for a new
 // one, so that its last write has to survive.
-func (r *run) hot() []byte {
-	i := r.rng.IntN(len(r.keys))
+func (r *run) drawHashKey() []byte {
+	i := r.rng.IntN(len(r.hotKeys))
 	if r.rng.IntN(20) == 0 {
-		r.keys[i] = r.ledger.number()
+		r.hotKeys[i] = r.ledger.nextNumber()
 	}
-	return fmt.Append(nil, "h", r.keys[i])
+	return fmt.Append(nil, "h", r.hotKeys[i])
 }
 
-// issue has a client write some records under one hash key, some of them twice.
-func (s *site) issue() {
+// issueWrite has a client write some records under one hash key, some of them twice.
+func (s *site) issueWrite() {
 	rng := s.run.rng
-	hash := s.run.hot()
+	hash := s.run.drawHashKey()
 	var items []item
 	for range 1 + rng.IntN(3) {
 		it := item{key: engine.AppendKey(nil, hash, []byte{'a' + byte(rng.IntN(3))})}
 		if rng.IntN(3) > 0 {
-			it.value = fmt.Sprintf("%d/%d/%*d", s.id, s.run.ledger.number(), rng.IntN(s.run.o.Value), 0)
+			it.value = fmt.Sprintf("%d/%d/%*d", s.id, s.run.ledger.nextNumber(), rng.IntN(s.run.o.MaxValueBytes), 0)
 		}
 		items = append(items, it)
 	}
@@ -97,24 +97,24 @@ func (s *site) issue() {
 	end := func() {
 		if !ended {
 			ended = true
-			s.next()
+			s.scheduleWrite()
 		}
 	}
 	s.run.world.After(clientTimeout, end)
-	s.reach(hashOf(items[0].key), func(sv *server, g proto.GPID) {
-		sv.write(g, items, func(err proto.ErrCode, timetag uint64) {
+	s.route(hashOf(items[0].key), func(sv *server, g proto.GPID) {
+		sv.handleWrite(g, items, func(err proto.ErrCode, timetag uint64) {
 			if err == proto.ErrOK {
 				s.run.acked++
-				s.run.ledger.acked(timetag, items)
+				s.run.ledger.noteAcked(timetag, items)
 			}
 			end()
 		})
 	})
 }
 
-// reach passes a request to the server that a client of this cluster would choose, which is
+// route passes a request to the server that a client of this cluster would choose, which is
 // sometimes one that no longer has the keys.
-func (s *site) reach(hash uint64, do func(*server, proto.GPID)) {
+func (s *site) route(hash uint64, do func(*server, proto.GPID)) {
 	g := s.sim.Home(hash)
 	machine := s.sim.Primary(g)
 	if machine < 0 || s.run.rng.IntN(20) == 0 {

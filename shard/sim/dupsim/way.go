@@ -2,53 +2,53 @@ package dupsim
 
 // link is one direction of the link between two clusters.
 type link struct {
-	cuts int   // cuts that are in effect
-	slow int64 // extra time
+	cuts       int   // cuts that are in effect
+	extraDelay int64 // extra time
 }
 
-// carry takes a message to another cluster: arrive runs once, twice or never, and messages overtake
+// transmit takes a message to another cluster: arrive runs once, twice or never, and messages overtake
 // each other.
-func (r *run) carry(from, to *site, arrive func()) {
-	w := &r.ways[from.index][to.index]
-	if w.cuts > 0 || r.storming && r.rng.IntN(1000) < r.o.Loss {
+func (r *run) transmit(from, to *site, deliver func()) {
+	l := &r.links[from.index][to.index]
+	if l.cuts > 0 || r.faultsActive && r.rng.IntN(1000) < r.o.LossRate {
 		return
 	}
 	for range 1 + r.rng.IntN(50)/49 {
-		d := r.o.Way + r.rng.Int64N(r.o.Way/2+1) + w.slow/2 + r.rng.Int64N(w.slow/2+1)
+		d := r.o.LinkLatency + r.rng.Int64N(r.o.LinkLatency/2+1) + l.extraDelay/2 + r.rng.Int64N(l.extraDelay/2+1)
 		if r.rng.IntN(50) == 0 {
 			d += r.rng.Int64N(3 * second)
 		}
-		r.world.After(d, arrive)
+		r.world.After(d, deliver)
 	}
 }
 
-// troubleWays keeps injecting faults into the links between clusters.
-func (r *run) troubleWays() {
-	if !r.storming {
+// injectLinkFaults keeps injecting faults into the links between clusters.
+func (r *run) injectLinkFaults() {
+	if !r.faultsActive {
 		return
 	}
 	from, to := r.rng.IntN(len(r.sites)), r.rng.IntN(len(r.sites))
 	if from != to {
-		there, back := &r.ways[from][to], &r.ways[to][from]
+		there, back := &r.links[from][to], &r.links[to][from]
 		switch r.rng.IntN(4) {
 		case 0:
-			there.slow = r.rng.Int64N(3 * second)
-			r.later(r.rng.Int64N(10*second), func() { there.slow = 0 })
+			there.extraDelay = r.rng.Int64N(3 * second)
+			r.undoAfter(r.rng.Int64N(10*second), func() { there.extraDelay = 0 })
 		case 1:
 			there.cuts++
-			r.later(r.rng.Int64N(r.o.Cut), func() { there.cuts-- })
+			r.undoAfter(r.rng.Int64N(r.o.MaxCutTime), func() { there.cuts-- })
 		default:
 			there.cuts, back.cuts = there.cuts+1, back.cuts+1
-			r.later(r.rng.Int64N(r.o.Cut), func() { there.cuts, back.cuts = there.cuts-1, back.cuts-1 })
+			r.undoAfter(r.rng.Int64N(r.o.MaxCutTime), func() { there.cuts, back.cuts = there.cuts-1, back.cuts-1 })
 		}
 	}
-	r.world.After(r.o.Gap/2+r.rng.Int64N(r.o.Gap), r.troubleWays)
+	r.world.After(r.o.FaultInterval/2+r.rng.Int64N(r.o.FaultInterval), r.injectLinkFaults)
 }
 
-// later undoes a fault, unless all has healed before.
-func (r *run) later(d int64, undo func()) {
+// undoAfter undoes a fault, unless all has healed before.
+func (r *run) undoAfter(d int64, undo func()) {
 	r.world.After(d, func() {
-		if r.storming {
+		if r.faultsActive {
 			undo()
 		}
 	})

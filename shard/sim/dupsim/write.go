@@ -15,16 +15,16 @@ import (
 	"pegasus/shard/internal/copies/duplicate"
 )
 
-// writing is the part of a partition that accepts writes from clients and from other clusters. It
+// writeState is the part of a partition that accepts writes from clients and from other clusters. It
 // models shard/writes.go and shard/duplicate.go, with one mutation per request.
-type writing struct {
-	leading   bool
-	receives  bool  // writes of another cluster
-	last      int64 // timestamp of the newest mutation
-	newest    int64 // no record has a later timestamp
-	flight    map[string]pending
-	reigns    int
-	proposals []proposal // the latest
+type writeState struct {
+	isPrimary      bool
+	hasReceived    bool  // writes of another cluster
+	lastTimestamp  int64 // timestamp of the newest mutation
+	timestampBound int64 // no record has a later timestamp
+	inFlight       map[string]pendingWrite
+	stepDowns      int
+	proposals      []proposal // the latest
 }
 
 // proposal is a mutation with the time of the server's clock at which it was proposed.
@@ -33,8 +33,8 @@ type proposal struct {
 	at     int64
 }
 
-// pending is the record that a key has once decree is committed.
-type pending struct {
+// pendingWrite is the record that a key has once decree is committed.
+type pendingWrite struct {
 	timetag uint64
 	value   []byte
 	decree  proto.Decree
@@ -43,42 +43,42 @@ type pending struct {
 // maxAhead is how much later than the own clock a write of another cluster may be, in microseconds.
 const maxAhead = 5_000_000
 
-// lead is called when the replica becomes or ceases to be the primary.
-func (p *partition) lead(primary bool) {
-	if primary && !p.leading {
-		p.newest = max(p.server.time().Micros+maxAhead, p.Machine().Timestamp())
+// setPrimary is called when the replica becomes or ceases to be the primary.
+func (p *partition) setPrimary(primary bool) {
+	if primary && !p.isPrimary {
+		p.timestampBound = max(p.server.wallTime().Micros+maxAhead, p.Machine().Timestamp())
 		if plantedbug.Is(duplicate.NewestOfBefore) {
-			p.newest = 0
+			p.timestampBound = 0
 		}
 	}
 	if !primary {
-		p.flight, p.proposals = nil, nil
-		p.reigns++
+		p.inFlight, p.proposals = nil, nil
+		p.stepDowns++
 	}
-	p.leading = primary
+	p.isPrimary = primary
 }
 
 // admit returns the partition that accepts a write; nil if the write was refused or will be
 // retried.
-func (sv *server) admit(g proto.GPID, hash uint64, again func(), refuse func(proto.ErrCode)) *partition {
+func (sv *server) admit(g proto.GPID, hash uint64, retry func(), refuse func(proto.ErrCode)) *partition {
 	r, ok := sv.node.Replica(g)
 	if !ok {
 		refuse(proto.ErrObjectNotFound)
 		return nil
 	}
-	p := sv.partition(r)
+	p := sv.partitionOf(r)
 	switch {
 	case r.Machine().Role() != consensus.Primary || r.Partitions() == 0:
 		refuse(proto.ErrInvalidState)
-	case r.SplitHolds(hash, again):
+	case r.SplitHolds(hash, retry):
 	default:
 		return p
 	}
 	return nil
 }
 
-// belongs judges a key by its hash.
-func (p *partition) belongs(hash uint64) bool {
+// ownsHash judges a key by its hash.
+func (p *partition) ownsHash(hash uint64) bool {
 	return hash%uint64(p.Partitions()) == uint64(p.GPID().Part)
 }
 
@@ -87,31 +87,31 @@ func (p *partition) env(at int64) *rrdb.Env {
 	t := &p.server.table
 	return &rrdb.Env{
 		GPID: p.GPID(), ClusterID: uint8(t.ClusterID), DataVersion: engine.DataV1, TimestampUS: at, NowEpoch: uint32(at/1e6 - engine.EpochOffset),
-		Tombstones:       (p.receives || t.Shared || len(t.Duplications) > 0) && !plantedbug.Is(duplicate.PlainDeletes),
+		Tombstones:       (p.hasReceived || t.Shared || len(t.Duplications) > 0) && !plantedbug.Is(duplicate.PlainDeletes),
 		PartitionVersion: -1, Limits: rrdb.DefaultLimits, NowMillis: uint16(at / 1e3 % 1e3),
 		Sends: len(t.Duplications) > 0, RedisHeads: p.server.site.run.o.Redis, Version: clusterversion.Latest,
 	}
 }
 
-// timestamp is that of the next mutation.
-func (p *partition) timestamp() int64 {
-	return max(p.server.time().Micros, p.last+1, p.Machine().Timestamp()+1)
+// nextTimestamp is that of the next mutation.
+func (p *partition) nextTimestamp() int64 {
+	return max(p.server.wallTime().Micros, p.lastTimestamp+1, p.Machine().Timestamp()+1)
 }
 
-// write takes a write of a client. answer gets the timetag of its records, without the mark of
+// handleWrite takes a write of a client. answer gets the timetag of its records, without the mark of
 // deletions.
-func (sv *server) write(g proto.GPID, items []item, answer func(proto.ErrCode, uint64)) {
+func (sv *server) handleWrite(g proto.GPID, items []item, answer func(proto.ErrCode, uint64)) {
 	refuse := func(err proto.ErrCode) { answer(err, 0) }
 	hash := hashOf(items[0].key)
-	p := sv.admit(g, hash, func() { sv.write(g, items, answer) }, refuse)
+	p := sv.admit(g, hash, func() { sv.handleWrite(g, items, answer) }, refuse)
 	if p == nil {
 		return
 	}
-	if !p.belongs(hash) {
+	if !p.ownsHash(hash) {
 		refuse(proto.ErrParentPartitionMisused)
 		return
 	}
-	at := p.timestamp()
+	at := p.nextTimestamp()
 	var b engine.BatchBuilder
 	for _, it := range items {
 		code, args := proto.CodeRemove, proto.AppendBlobArg(nil, it.key)
@@ -123,14 +123,14 @@ func (sv *server) write(g proto.GPID, items []item, answer func(proto.ErrCode, u
 			invariant.Assertf(false, "a write of a client: %v", err)
 		}
 	}
-	p.newest = max(p.newest, at)
+	p.timestampBound = max(p.timestampBound, at)
 	p.propose(at, &b, func(err proto.ErrCode) { answer(err, engine.Timetag(at, sv.site.id, false)) })
 }
 
-// receive checks the guard of a request of another cluster, and merges the request if it passes.
-func (sv *server) receive(g proto.GPID, packed []byte, answer func(err proto.ErrCode, verdict []byte)) {
+// handleDuplicate checks the guard of a request of another cluster, and merges the request if it passes.
+func (sv *server) handleDuplicate(g proto.GPID, packed []byte, answer func(err proto.ErrCode, verdict []byte)) {
 	refuse := func(err proto.ErrCode) { answer(err, nil) }
-	p := sv.admit(g, 0, func() { sv.receive(g, packed, answer) }, refuse)
+	p := sv.admit(g, 0, func() { sv.handleDuplicate(g, packed, answer) }, refuse)
 	if p == nil {
 		return
 	}
@@ -140,19 +140,19 @@ func (sv *server) receive(g proto.GPID, packed []byte, answer func(err proto.Err
 		sv.merge(g, args, func(err proto.ErrCode) { answer(err, nil) })
 		return
 	}
-	if guard.Key != "" && !p.belongs(hashOf([]byte(guard.Key))) {
+	if guard.Key != "" && !p.ownsHash(hashOf([]byte(guard.Key))) {
 		refuse(proto.ErrParentPartitionMisused)
 		return
 	}
 	self := sv.site.identity()
-	outcome := p.duplicated.Admit(guard, self, sv.table.Duplications, g.Part)
+	outcome := p.position.Admit(guard, self, sv.table.Duplications, g.Part)
 	if outcome == proto.GuardRetry {
 		switch {
 		case !p.Machine().MayRead(sv.node.Clock()):
 			refuse(proto.ErrInvalidState)
 			return
-		case p.duplicated.Verify(guard, p.timetag([]byte(guard.Key))):
-			outcome = p.duplicated.Admit(guard, self, sv.table.Duplications, g.Part)
+		case p.position.Verify(guard, p.latestTimetag([]byte(guard.Key))):
+			outcome = p.position.Admit(guard, self, sv.table.Duplications, g.Part)
 		default:
 			outcome = proto.GuardRolledBack
 			if sv.site.restores == 0 {
@@ -173,43 +173,43 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	if p == nil {
 		return
 	}
-	span, err := p.env(0).Survey(args, p.belongs)
+	span, err := p.env(0).Survey(args, p.ownsHash)
 	switch {
 	case errors.Is(err, rrdb.ErrForeignKey):
 		answer(proto.ErrParentPartitionMisused)
 		return
 	case err != nil:
 		invariant.Assertf(false, "a request of another cluster: %v", err)
-	case span.Last > sv.time().Micros+maxAhead:
+	case span.Last > sv.wallTime().Micros+maxAhead:
 		answer(proto.ErrBusy)
 		return
 	}
-	p.receives = true
+	p.hasReceived = true
 	var stored []uint64
 	var keys *redis.Work
 	switch hasKeys := sv.site.run.o.Redis; {
-	case span.First > p.newest && !hasKeys:
+	case span.First > p.timestampBound && !hasKeys:
 	case !p.Machine().MayRead(sv.node.Clock()):
 		answer(proto.ErrInvalidState) // the store is not up to date for the comparison
 		return
 	case hasKeys:
-		keys = p.work()
+		keys = p.newRedisWork()
 		var ready bool
-		stored, ready = keys.Receive(args, p.newest)
+		stored, ready = keys.Receive(args, p.timestampBound)
 		invariant.Assertf(ready, "the small keys of a request fill a transaction")
 	default:
 		for r := rrdb.ReadIncomings(args); r.Next(); {
-			stored = append(stored, p.timetag(r.Record().Key))
+			stored = append(stored, p.latestTimetag(r.Record().Key))
 		}
 	}
 	if plantedbug.Is(duplicate.LastComesWins) {
 		stored = nil
 	}
 	sv.site.run.merged++
-	at := p.timestamp()
+	at := p.nextTimestamp()
 	var b engine.BatchBuilder
 	if keys != nil && !plantedbug.Is(duplicate.IgnoreConflicts) {
-		p.flush(keys, at, &b)
+		p.appendRedisWrites(keys, at, &b)
 	}
 	_, latest, err := rrdb.Merge(&b, p.env(at), args, stored)
 	if err != nil {
@@ -218,7 +218,7 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	if !plantedbug.Is(duplicate.ClockStands) {
 		at = max(at, latest+1)
 	}
-	p.newest = max(p.newest, latest)
+	p.timestampBound = max(p.timestampBound, latest)
 	if b.Count() == 0 && plantedbug.Is(duplicate.LoserAtOnce) {
 		answer(proto.ErrOK)
 		return
@@ -226,9 +226,9 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	p.propose(at, &b, answer)
 }
 
-// timetag is that of a key with everything in flight applied, 0: there is no record.
-func (p *partition) timetag(key []byte) uint64 {
-	if w, ok := p.flight[string(key)]; ok && w.decree > p.Machine().Committed() {
+// latestTimetag is that of a key with everything in flight applied, 0: there is no record.
+func (p *partition) latestTimetag(key []byte) uint64 {
+	if w, ok := p.inFlight[string(key)]; ok && w.decree > p.Machine().Committed() {
 		return w.timetag
 	}
 	var b engine.GetBatch
@@ -241,16 +241,16 @@ func (p *partition) timetag(key []byte) uint64 {
 // commit of everything that it was compared with.
 func (p *partition) propose(at int64, b *engine.BatchBuilder, answer func(proto.ErrCode)) {
 	decree := p.Machine().Prepared() + 1
-	p.last = max(p.last, at)
+	p.lastTimestamp = max(p.lastTimestamp, at)
 	p.Propose(at, b.Bytes(), answer)
 	if !p.Alive() || p.Machine().Prepared() < decree {
 		return
 	}
-	if p.flight == nil {
-		p.flight = map[string]pending{}
+	if p.inFlight == nil {
+		p.inFlight = map[string]pendingWrite{}
 	}
 	for r := engine.ReadBatch(b.Bytes()); r.Next(); {
-		p.flight[string(r.Record().Key)] = pending{inBatch(at, p.server.site.id, r.Record()).timetag, r.Record().Value, decree}
+		p.inFlight[string(r.Record().Key)] = pendingWrite{parseBatchRecord(at, p.server.site.id, r.Record()).timetag, r.Record().Value, decree}
 	}
 	committed := func(m proposal) bool { return m.decree <= p.Machine().Committed() }
 	p.proposals = append(slices.DeleteFunc(p.proposals, committed), proposal{decree, p.server.node.Clock()})
