@@ -21,9 +21,9 @@ var (
 // searchLimit bounds the processor time of the search for a bug.
 const searchLimit = 120 * time.Second
 
-// known has for each bug the checker that must find it with all others turned off, and a seed at
+// knownSeeds has for each bug the checker that must find it with all others turned off, and a seed at
 // which it does. The search begins there.
-var known = map[txn.Bug]struct {
+var knownSeeds = map[txn.Bug]struct {
 	checker string
 	seed    uint64
 }{
@@ -69,7 +69,7 @@ func TestPlantedBugs(t *testing.T) {
 			continue
 		}
 		t.Run(string(b), func(t *testing.T) {
-			first, began := known[b].seed, processorTime()
+			first, began := knownSeeds[b].seed, processorTime()
 			if *freshFlag {
 				first = freshSeed()
 			}
@@ -77,15 +77,15 @@ func TestPlantedBugs(t *testing.T) {
 			defer plantedbug.Remove()
 			for seed := first; processorTime()-began < searchLimit; seed++ {
 				o := Draw(seed)
-				o.Only = known[b].checker
-				if v := Run(o).Failure; v != nil && v.Checker == o.Only {
+				o.OnlyChecker = knownSeeds[b].checker
+				if v := Run(o).Failure; v != nil && v.Checker == o.OnlyChecker {
 					t.Logf("found by seed %d after %d others: %v", seed, seed-first, v)
 					plantedbug.Remove()
-					pass(t, seed)
+					mustPass(t, seed)
 					return
 				}
 			}
-			t.Errorf("%q does not find it from seed %d on", known[b].checker, first)
+			t.Errorf("%q does not find it from seed %d on", knownSeeds[b].checker, first)
 		})
 	}
 }

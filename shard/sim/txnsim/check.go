@@ -10,8 +10,8 @@ import (
 
 type failFunc func(checker, format string, args ...any)
 
-// appends returns the versions that each operation has contributed to the final lists.
-func (h *history) appends(final []int32) [][]int32 {
+// appendsByOp returns the versions that each operation has contributed to the final lists.
+func (h *history) appendsByOp(final []int32) [][]int32 {
 	byOp := make([][]int32, len(h.ops))
 	for _, v := range final {
 		for ; h.versions[v].op != nil; v = h.versions[v].prev {
@@ -22,17 +22,19 @@ func (h *history) appends(final []int32) [][]int32 {
 	return byOp
 }
 
-// whole reports whether versions has exactly one append for each change of an operation.
-func (h *history) whole(o *op, versions []int32) bool {
+// isFullyApplied reports whether versions has exactly one append for each change of an operation.
+func (h *history) isFullyApplied(o *op, versions []int32) bool {
 	return len(versions) == len(o.changes) && !slices.ContainsFunc(o.changes, func(c change) bool {
 		return !slices.ContainsFunc(versions, func(v int32) bool { return h.versions[v].key == c.key })
 	})
 }
 
-// wrote reports whether the client knows that an operation has taken effect.
-func (h *history) wrote(o *op) bool { return o.outcome == succeeded && h.writes(o, o.seen) != nil }
+// isAckedWrite reports whether the client knows that an operation has taken effect.
+func (h *history) isAckedWrite(o *op) bool {
+	return o.outcome == succeeded && h.plannedWrites(o, o.seen) != nil
+}
 
-func (h *history) balanced(versions []int32) bool {
+func (h *history) hasInitialSum(versions []int32) bool {
 	sum := 0
 	for _, v := range versions {
 		sum += int(h.versions[v].balance)
@@ -43,35 +45,35 @@ func (h *history) balanced(versions []int32) bool {
 // checkRestored checks the final versions of a restored table. If it is complete, it must have all
 // acknowledged writes.
 func (h *history) checkRestored(final []int32, complete bool, fail failFunc) {
-	for id, versions := range h.appends(final) {
-		if o := h.ops[id]; (len(versions) > 0 || complete && h.wrote(o)) && !h.whole(o, versions) {
+	for id, versions := range h.appendsByOp(final) {
+		if o := h.ops[id]; (len(versions) > 0 || complete && h.isAckedWrite(o)) && !h.isFullyApplied(o, versions) {
 			fail("restore", "%v has %d appends", o, len(versions))
 		}
 	}
-	if !h.balanced(final) {
+	if !h.hasInitialSum(final) {
 		fail("restore", "the sum has changed")
 	}
 }
 
 // check checks the history against the final version of each key.
 func (h *history) check(final []int32, fail failFunc) {
-	appends := h.appends(final)
+	appends := h.appendsByOp(final)
 	for id, versions := range appends {
 		o := h.ops[id]
-		if len(o.seen) == len(final) && !h.balanced(o.seen) {
+		if len(o.seen) == len(final) && !h.hasInitialSum(o.seen) {
 			fail("bank", "%v finds another sum", o)
 		}
-		if took := h.wrote(o) || o.outcome == unknown && len(versions) > 0; took && !h.whole(o, versions) || !took && len(versions) > 0 {
+		if took := h.isAckedWrite(o) || o.outcome == unknown && len(versions) > 0; took && !h.isFullyApplied(o, versions) || !took && len(versions) > 0 {
 			fail("once", "%v with outcome %d has %d appends", o, o.outcome, len(versions))
 		}
 		// Versions are numbered in the order of their evaluation, which is that of the log.
-		for before := o.follows; before != nil && len(versions) > 0; before = before.follows {
+		for before := o.predecessor; before != nil && len(versions) > 0; before = before.predecessor {
 			if earlier := appends[before.id]; len(earlier) > 0 && earlier[0] > versions[0] {
 				fail("order", "%v overtakes %v", o, before)
 			}
 		}
 	}
-	if !h.balanced(final) {
+	if !h.hasInitialSum(final) {
 		fail("bank", "the final sum differs")
 	}
 	h.checkSerial(final, fail)
@@ -98,7 +100,7 @@ func (h *history) checkSerial(final []int32, fail failFunc) {
 	for id, o := range h.ops {
 		switch {
 		case o.epoch == 0:
-		case o.hidden: // a walk reads the clock first, and its records later
+		case o.keysUnknown: // a walk reads the clock first, and its records later
 			reading := math.MinInt32 + int32(id)
 			lists = append(lists, []serial.Version[int32]{{ID: reading, Writer: len(ops)}})
 			ops = append(ops, serial.Op[int32]{Began: o.began, Seen: []int32{-o.epoch}})

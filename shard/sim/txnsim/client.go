@@ -10,28 +10,28 @@ import (
 // client has one operation or one pipeline under way at a time.
 type client struct {
 	*run
-	id   uint64
-	last int // operations that it still begins after the faults
+	id             uint64
+	opsAfterFaults int // operations that it still begins after the faults
 }
 
-func (c *client) next() {
-	if !c.faulty {
-		if c.last--; c.last < 0 {
-			c.working--
+func (c *client) scheduleNext() {
+	if !c.faultsActive {
+		if c.opsAfterFaults--; c.opsAfterFaults < 0 {
+			c.activeClients--
 			return
 		}
 	}
-	c.After(c.upTo(c.o.Think), func() {
-		if !c.o.Crowd && c.oneIn(12) {
-			c.pipeline()
+	c.After(c.upTo(c.o.MaxThinkTime), func() {
+		if !c.o.ManyTransfers && c.oneIn(12) {
+			c.sendPipeline()
 			return
 		}
 		began := c.Now()
-		c.performReserving(c.draw(), func() {
-			if took := c.Now() - began; c.o.Weather == Calm && took > second {
+		c.performReserving(c.drawOp(), func() {
+			if took := c.Now() - began; c.o.Faults == NoFaults && took > second {
 				c.fail("live", "client %d starves for %d ms", c.id, took/millisecond)
 			}
-			c.next()
+			c.scheduleNext()
 		})
 	})
 }
@@ -45,37 +45,37 @@ func (c *client) performReserving(o op, done func()) {
 	}
 	o.reservation = txn.Reservation{ID: c.rng.Uint64() | 1, Hold: time.Duration(c.upTo(10 * c.o.Latency))}
 	conflict := o
-	conflict.need = math.MaxInt32
+	conflict.minBalance = math.MaxInt32
 	if c.oneIn(3) {
 		reservation := o.reservation
-		if o = c.draw(); !o.plainRead && !o.hidden && c.oneIn(2) {
+		if o = c.drawOp(); !o.plainRead && !o.keysUnknown && c.oneIn(2) {
 			o.reservation = reservation
 		}
 	}
 	c.perform(conflict, func() { c.perform(o, done) })
 }
 
-// draw returns an operation of the workload.
-func (c *client) draw() (o op) {
+// drawOp returns an operation of the workload.
+func (c *client) drawOp() (o op) {
 	var keys []int32
 	for _, key := range c.rng.Perm(c.o.Keys) {
 		keys = append(keys, int32(key))
 	}
-	o.timed = c.o.LateReads || c.o.Epoch != 0 && c.oneIn(2)
+	o.seesExpiry = c.o.LateReads || c.o.ExpiryInterval != 0 && c.oneIn(2)
 	n := c.rng.IntN(20)
-	if c.o.Crowd {
+	if c.o.ManyTransfers {
 		n = 19
 	}
 	switch {
 	case n < 4:
-		o.reads, o.plainRead, o.hidden = keys[:1], true, n == 0
+		o.reads, o.plainRead, o.keysUnknown = keys[:1], true, n == 0
 	case n < 7:
-		o.changes, o.hidden = []change{{key: keys[0]}}, n == 4
+		o.changes, o.keysUnknown = []change{{key: keys[0]}}, n == 4
 	case n < 9 && c.o.Bank: // an audit
 		o.reads = keys
 	case c.o.Bank: // a transfer, which may need a guarantor
-		o.reads, o.need = keys[:2+c.rng.IntN(2)], 1+c.rng.Int32N(initialBalance)
-		o.changes = []change{{keys[0], -o.need}, {keys[1], o.need}}
+		o.reads, o.minBalance = keys[:2+c.rng.IntN(2)], 1+c.rng.Int32N(initialBalance)
+		o.changes = []change{{keys[0], -o.minBalance}, {keys[1], o.minBalance}}
 	default:
 		for _, key := range keys[:1+c.rng.IntN(min(len(keys), 2<<c.rng.IntN(3)))] {
 			use := c.rng.IntN(3)
@@ -93,20 +93,20 @@ func (c *client) draw() (o op) {
 // perform sends an operation until it succeeds: with the same ID while its outcome is unknown, and
 // as a new operation after a definite failure.
 func (r *run) perform(template op, done func()) {
-	o, repeat := r.begin(template), false
+	o, isRetry := r.begin(template), false
 	var send func()
 	send = func() {
-		r.transmit([]*op{o}, repeat, func(_ *op, a reply) {
+		r.sendOps([]*op{o}, isRetry, func(_ *op, a reply) {
 			pause := r.upTo(40 * millisecond)
 			switch {
 			case a.outcome == succeeded:
 				r.end(o, a)
 				done()
-			case a.outcome == failed, a.outcome == refused && !repeat:
+			case a.outcome == failed, a.outcome == refused && !isRetry:
 				r.end(o, a)
 				r.After(pause, func() { r.perform(template, done) })
 			default:
-				repeat = len(o.changes) > 0
+				isRetry = len(o.changes) > 0
 				r.After(pause, send)
 			}
 		})
@@ -114,47 +114,47 @@ func (r *run) perform(template op, done func()) {
 	send()
 }
 
-// pipeline sends writes of one partition together. A repetition would break their order.
-func (c *client) pipeline() {
+// sendPipeline sends writes of one partition together. A repetition would break their order.
+func (c *client) sendPipeline() {
 	var ops []*op
 	var previous *op
-	own := c.groups[c.rng.IntN(len(c.groups))].own
+	own := c.groups[c.rng.IntN(len(c.groups))].keyRange
 	for range 4 * len(c.groups) {
-		if key := c.rng.IntN(c.o.Keys); own.Contains(c.hashes[key]) {
-			previous = c.begin(op{changes: []change{{key: int32(key)}}, client: c.id, follows: previous, hidden: c.oneIn(8)})
+		if key := c.rng.IntN(c.o.Keys); own.Contains(c.keyHashes[key]) {
+			previous = c.begin(op{changes: []change{{key: int32(key)}}, client: c.id, predecessor: previous, keysUnknown: c.oneIn(8)})
 			ops = append(ops, previous)
 		}
 	}
-	open := len(ops)
-	if open == 0 {
-		c.next()
+	unanswered := len(ops)
+	if unanswered == 0 {
+		c.scheduleNext()
 		return
 	}
-	c.transmit(ops, false, func(o *op, a reply) {
+	c.sendOps(ops, false, func(o *op, a reply) {
 		if a.outcome != unknown {
 			c.end(o, a)
 		}
-		if open--; open == 0 {
-			c.next()
+		if unanswered--; unanswered == 0 {
+			c.scheduleNext()
 		}
 	})
 }
 
-// transmit sends operations in one message, and calls done once for each.
-func (r *run) transmit(ops []*op, repeat bool, done func(*op, reply)) {
-	to, ended := r.lookUp(r.locks(ops[0])[0].Hash, r.drawMapAge()), make([]bool, len(ops))
+// sendOps sends operations in one message, and calls done once for each.
+func (r *run) sendOps(ops []*op, isRetry bool, done func(*op, reply)) {
+	to, ended := r.findPrimary(r.locksFor(ops[0])[0].Hash, r.drawRouteAge()), make([]bool, len(ops))
 	end := func(i int, a reply) {
 		if !ended[i] {
 			ended[i] = true
 			done(ops[i], a)
 		}
 	}
-	r.carry(nil, to, func() {
+	r.deliver(nil, to, func() {
 		for i, o := range ops {
-			to.serve(&request{o, repeat, r.Now() + r.o.Patience, func(a reply) { r.carry(to, nil, func() { end(i, a) }) }, &ended[i], 0})
+			to.serve(&request{o, isRetry, r.Now() + r.o.Timeout, func(a reply) { r.deliver(to, nil, func() { end(i, a) }) }, &ended[i], 0})
 		}
 	})
-	r.After(r.o.Patience/2+r.upTo(r.o.Patience), func() {
+	r.After(r.o.Timeout/2+r.upTo(r.o.Timeout), func() {
 		for i := range ops {
 			end(i, reply{outcome: unknown})
 		}

@@ -11,20 +11,20 @@ const replicas = 3
 // group is a replicated partition.
 type group struct {
 	*run
-	own   txn.Range
-	log   []*mutation // committed
-	state *store      // after the log
+	keyRange txn.Range
+	log      []*mutation // committed
+	state    *store      // after the log
 	// tails has the uncommitted mutations of each replica, as of the last failover.
-	tails   [replicas][]*mutation
-	leader  int      // the replica of the latest primary
-	primary *primary // nil during a failover
+	tails          [replicas][]*mutation
+	primaryReplica int      // the replica of the latest primary
+	primary        *primary // nil during a failover
 
 	// Until these times it has one member, commits nothing, and has no lease.
-	alone, stalled, unleased int64
+	aloneUntil, stalledUntil, noLeaseUntil int64
 }
 
 func (r *run) addGroup(own txn.Range, state *store, log []*mutation) *group {
-	g := &group{run: r, own: own, state: state, log: log}
+	g := &group{run: r, keyRange: own, state: state, log: log}
 	r.groups = append(r.groups, g)
 	return g
 }
@@ -43,24 +43,24 @@ func (g *group) commit(m *mutation) {
 
 // elect makes the leader a primary, which first commits its tail.
 func (g *group) elect() {
-	p := &primary{run: g.run, g: g, own: g.own, reign: len(g.routes), view: g.state.clone(), skew: g.upTo(g.o.Skew), mapAge: g.drawMapAge()}
+	p := &primary{run: g.run, g: g, keyRange: g.keyRange, traceID: len(g.routes), view: g.state.clone(), skew: g.upTo(g.o.MaxSkew), routeAge: g.drawRouteAge()}
 	if len(g.log) > 0 {
 		p.timestamp = g.log[len(g.log)-1].timestamp
 	}
-	for _, m := range g.tails[g.leader] {
+	for _, m := range g.tails[g.primaryReplica] {
 		p.timestamp = m.timestamp
 		p.inherited++
 		p.enqueue(m, func(txn.Outcome) { p.inherited-- })
 	}
 	g.primary = p
 	p.open()
-	if g.o.Epoch != 0 { // the other runs show that the protocol itself needs no such mutation
+	if g.o.ExpiryInterval != 0 { // the other runs show that the protocol itself needs no such mutation
 		p.fence()
 	}
 }
 
 // failover deposes the primary. Each other replica has received a prefix of its mutations.
-func (g *group) failover(gap int64) {
+func (g *group) failover(electionDelay int64) {
 	p := g.primary
 	if p == nil {
 		return
@@ -74,51 +74,51 @@ func (g *group) failover(gap int64) {
 	}
 	for i, tail := range g.tails {
 		got := proposed
-		if i != g.leader && g.oneIn(2) {
+		if i != g.primaryReplica && g.oneIn(2) {
 			got = proposed[:g.rng.IntN(len(proposed)+1)]
 		}
 		if len(got) > len(tail) || !slices.Equal(got, tail[:len(got)]) {
 			g.tails[i] = got
 		}
 	}
-	g.primary, g.leader = nil, (g.leader+1+g.rng.IntN(replicas-1))%replicas
+	g.primary, g.primaryReplica = nil, (g.primaryReplica+1+g.rng.IntN(replicas-1))%replicas
 	g.counts.Failovers++
-	if slices.ContainsFunc(g.tails[g.leader], func(m *mutation) bool { return !slices.Contains(proposed, m) }) {
-		g.counts.Revivals++
+	if slices.ContainsFunc(g.tails[g.primaryReplica], func(m *mutation) bool { return !slices.Contains(proposed, m) }) {
+		g.counts.RevivedTails++
 	}
-	g.After(gap, g.elect)
+	g.After(electionDelay, g.elect)
 
 	switch g.rng.IntN(4) {
 	case 0: // a crash
-		p.silent = true
+		p.crashed = true
 		p.close()
 	case 1: // a hand-over
 		p.close()
 	case 2:
-		p.frozen = g.Now() + g.upTo(3*second)
+		p.pausedUntil = g.Now() + g.upTo(3*second)
 		fallthrough
 	default:
-		p.after(g.upTo(3*second), p.close)
+		p.afterUnpaused(g.upTo(3*second), p.close)
 	}
 }
 
 // split halves the partition, and tries again after a failure.
 func (g *group) split(done func()) {
-	p, again := g.primary, func() { g.After(g.upTo(100*millisecond), func() { g.split(done) }) }
+	p, retry := g.primary, func() { g.After(g.upTo(100*millisecond), func() { g.split(done) }) }
 	if p == nil {
-		again()
+		retry()
 		return
 	}
-	p.holding = true
+	p.splitting = true
 	p.enqueue(p.stamp(&mutation{}), func(o txn.Outcome) { // the mark
-		p.after(g.upTo(20*g.o.Latency), func() {
-			if o != txn.Executed || g.primary != p || g.strikes(200) {
+		p.afterUnpaused(g.upTo(20*g.o.Latency), func() {
+			if o != txn.Executed || g.primary != p || g.injectFault(200) {
 				p.releaseHeld()
-				again()
+				retry()
 				return
 			}
-			upper := txn.Range{Index: g.own.Index + g.own.Count, Count: 2 * g.own.Count}
-			g.own.Count, p.own.Count = upper.Count, upper.Count
+			upper := txn.Range{Index: g.keyRange.Index + g.keyRange.Count, Count: 2 * g.keyRange.Count}
+			g.keyRange.Count, p.keyRange.Count = upper.Count, upper.Count
 			g.commit(p.stamp(&mutation{}))
 			g.After(g.upTo(20*g.o.Latency), g.addGroup(upper, g.state.clone(), slices.Clone(g.log)).elect)
 			p.open()

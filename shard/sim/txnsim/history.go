@@ -9,7 +9,7 @@ import (
 
 const (
 	initialBalance = 100
-	blind          = -1 // in place of the version that a write has read
+	blindWrite     = -1 // in place of the version that a write has read
 )
 
 // history has the operations of the clients, and every value that any evaluation has produced.
@@ -30,16 +30,16 @@ type op struct {
 	id      int32
 	reads   []int32
 	changes []change
-	// need, unless 0, is the balance that the first and any third key read must have for the
+	// minBalance, unless 0, is the balance that the first and any third key read must have for the
 	// changes.
-	need int32
+	minBalance int32
 
-	plainRead bool
-	hidden    bool   // the server does not know its keys at admission
-	client    uint64 // of a pipelined write
-	follows   *op
-	// timed makes a plain read or a transaction across partitions see which records have expired.
-	timed       bool
+	plainRead   bool
+	keysUnknown bool   // the server does not know its keys at admission
+	client      uint64 // of a pipelined write
+	predecessor *op
+	// seesExpiry makes a plain read or a transaction across partitions see which records have expired.
+	seesExpiry  bool
 	reservation txn.Reservation
 
 	began, ended int // by history.clock; ended is 0 while the outcome is unknown
@@ -89,15 +89,15 @@ func (h *history) extend(base int32, o *op, amount int32) int32 {
 	return int32(len(h.versions) - 1)
 }
 
-// writes evaluates an operation on the versions that it has read; see store.effects.
-func (h *history) writes(o *op, seen []int32) (writes []int32) {
+// plannedWrites evaluates an operation on the versions that it has read; see store.effects.
+func (h *history) plannedWrites(o *op, seen []int32) (writes []int32) {
 	for i, v := range seen {
-		if i != 1 && h.versions[v].balance < o.need {
+		if i != 1 && h.versions[v].balance < o.minBalance {
 			return nil
 		}
 	}
 	for i, c := range o.changes {
-		base := int32(blind)
+		base := int32(blindWrite)
 		if at := slices.Index(o.reads, c.key); at >= 0 {
 			base = seen[at]
 		}
@@ -108,5 +108,5 @@ func (h *history) writes(o *op, seen []int32) (writes []int32) {
 
 func (o *op) String() string {
 	return fmt.Sprintf("operation %d (%d to %d, reads %v as %v, changes %v, whole partition %v, epoch %d)",
-		o.id, o.began, o.ended, o.reads, o.seen, o.changes, o.hidden, o.epoch)
+		o.id, o.began, o.ended, o.reads, o.seen, o.changes, o.keysUnknown, o.epoch)
 }

@@ -12,28 +12,28 @@ import (
 // primary is one reign of a replica, and the txn.Host. It is deposed when its group has another.
 type primary struct {
 	*run
-	g     *group
-	own   txn.Range
-	reign int // names it in the trace
-	part  *txn.Partition
+	g        *group
+	keyRange txn.Range
+	traceID  int // names it in the trace
+	part     *txn.Partition
 
-	view      *store // after the mutations in flight
-	queue     []*entry
-	inherited int // uncommitted mutations of earlier primaries
-	holding   bool
-	held      []work   // by a split
-	asking    []func() // requests that wait for the next Partition
+	view         *store // after the mutations in flight
+	queue        []*entry
+	inherited    int // uncommitted mutations of earlier primaries
+	splitting    bool
+	heldBySplit  []work   // by a split
+	awaitingOpen []func() // requests that wait for the next Partition
 
-	timestamp, skew, mapAge int64
-	frozen                  int64 // until this time
-	closed, silent, fenced  bool
+	timestamp, skew, routeAge int64
+	pausedUntil               int64 // until this time
+	closed, crashed, fenced   bool
 }
 
 // work is a step or an admitted write. evaluate returns nil if it needs no mutation.
 type work struct {
 	evaluate func() *mutation
 	done     func(txn.Outcome)
-	unblocks bool // a group of one member commits it too
+	degraded bool // a group of one member commits it too
 }
 
 // entry is evaluated work that waits for its mutation, if it has one, and for the earlier ones.
@@ -43,7 +43,7 @@ type entry struct {
 	done     func(txn.Outcome)
 }
 
-func (e *entry) end(o txn.Outcome) {
+func (e *entry) complete(o txn.Outcome) {
 	if done := e.done; done != nil {
 		e.done = nil
 		done(o)
@@ -51,7 +51,7 @@ func (e *entry) end(o txn.Outcome) {
 }
 
 func (p *primary) String() string {
-	return fmt.Sprintf("%d/%d@%d", p.own.Index, p.own.Count, p.reign)
+	return fmt.Sprintf("%d/%d@%d", p.keyRange.Index, p.keyRange.Count, p.traceID)
 }
 
 // trace notes an event of a primary.
@@ -69,24 +69,24 @@ func (p *primary) open() {
 		open = txn.OpenEmpty
 	}
 	p.trace("opens")
-	p.part = open(p, &p.stats, p.own, p.rng.Uint64()|1)
+	p.part = open(p, &p.stats, p.keyRange, p.rng.Uint64()|1)
 	if p.g.primary == p {
-		p.routes = append(p.routes, route{p.Now(), p.own, p})
+		p.routes = append(p.routes, route{p.Now(), p.keyRange, p})
 	}
-	p.askAgain()
+	p.retryAwaiting()
 }
 
 func (p *primary) closePartition() {
 	if p.part != nil {
 		p.part.Close()
 	}
-	for _, w := range take(&p.held) {
-		p.after(0, func() { w.done(txn.Rejected) })
+	for _, w := range take(&p.heldBySplit) {
+		p.afterUnpaused(0, func() { w.done(txn.Rejected) })
 	}
 }
 
-func (p *primary) askAgain() {
-	for _, ask := range take(&p.asking) {
+func (p *primary) retryAwaiting() {
+	for _, ask := range take(&p.awaitingOpen) {
 		ask()
 	}
 }
@@ -98,11 +98,11 @@ func (p *primary) close() {
 	p.closePartition()
 	for _, e := range take(&p.queue) {
 		if e.mutation != nil {
-			e.end(txn.Unknown)
+			e.complete(txn.Unknown)
 		}
-		e.end(txn.Rejected)
+		e.complete(txn.Rejected)
 	}
-	p.askAgain()
+	p.retryAwaiting()
 }
 
 func take[T any](list *[]T) (taken []T) {
@@ -110,11 +110,11 @@ func take[T any](list *[]T) (taken []T) {
 	return taken
 }
 
-// after runs fn later, once the server is not frozen.
-func (p *primary) after(d int64, fn func()) {
+// afterUnpaused runs fn later, once the server is not frozen.
+func (p *primary) afterUnpaused(d int64, fn func()) {
 	p.run.After(d, func() {
-		if wait := p.frozen - p.Now(); wait > 0 {
-			p.after(wait, fn)
+		if wait := p.pausedUntil - p.Now(); wait > 0 {
+			p.afterUnpaused(wait, fn)
 			return
 		}
 		fn()
@@ -126,28 +126,28 @@ func (p *primary) after(d int64, fn func()) {
 
 // submit gives work its place in the partition's order.
 func (p *primary) submit(w work) {
-	if p.holding && !p.closed {
-		p.held = append(p.held, w)
+	if p.splitting && !p.closed {
+		p.heldBySplit = append(p.heldBySplit, w)
 		return
 	}
 	m := w.evaluate()
-	if p.closed || p.strikes(p.o.Trouble) || m != nil && p.Now() < p.g.alone && !w.unblocks {
-		p.after(0, func() { w.done(txn.Rejected) })
+	if p.closed || p.injectFault(p.o.StepFaultRate) || m != nil && p.Now() < p.g.aloneUntil && !w.degraded {
+		p.afterUnpaused(0, func() { w.done(txn.Rejected) })
 		return
 	}
 	if m == nil {
 		p.enqueue(nil, w.done)
 		return
 	}
-	if p.strikes(p.o.Trouble / 2) {
-		p.g.stalled = p.Now() + p.upTo(300*millisecond)
+	if p.injectFault(p.o.StepFaultRate / 2) {
+		p.g.stalledUntil = p.Now() + p.upTo(300*millisecond)
 	}
 	e := p.enqueue(p.stamp(m), w.done)
-	if p.strikes(p.o.Trouble / 2) {
-		p.after(p.upTo(e.due-p.Now()), func() { e.end(txn.Unknown) })
+	if p.injectFault(p.o.StepFaultRate / 2) {
+		p.afterUnpaused(p.upTo(e.due-p.Now()), func() { e.complete(txn.Unknown) })
 	}
 	if len(m.records) > 0 && p.g.primary == p {
-		p.aimAt(p.g, e.due)
+		p.maybeFailOverBefore(p.g, e.due)
 	}
 }
 
@@ -158,15 +158,15 @@ func (p *primary) fence() {
 }
 
 func (p *primary) releaseHeld() {
-	p.holding = false
-	for _, w := range take(&p.held) {
+	p.splitting = false
+	for _, w := range take(&p.heldBySplit) {
 		p.submit(w)
 	}
 }
 
 func (p *primary) stamp(m *mutation) *mutation {
 	p.timestamp = max(p.timestamp+1, p.Now()+p.skew)
-	m.timestamp, m.count = p.timestamp, p.own.Count
+	m.timestamp, m.partitionCount = p.timestamp, p.keyRange.Count
 	return m
 }
 
@@ -174,15 +174,15 @@ func (p *primary) enqueue(m *mutation, done func(txn.Outcome)) *entry {
 	e := &entry{m, p.Now() + p.upTo(p.o.Latency/10), done}
 	if m != nil {
 		p.view.apply(p.history, m)
-		e.due = max(p.Now(), p.g.stalled) + p.upTo(2*p.o.Latency)
+		e.due = max(p.Now(), p.g.stalledUntil) + p.upTo(2*p.o.Latency)
 	}
 	p.queue = append(p.queue, e)
-	p.after(e.due-p.Now(), p.advance)
+	p.afterUnpaused(e.due-p.Now(), p.completeNext)
 	return e
 }
 
-// advance ends the first entry if it is due. A deposed primary commits nothing.
-func (p *primary) advance() {
+// completeNext ends the first entry if it is due. A deposed primary commits nothing.
+func (p *primary) completeNext() {
 	if len(p.queue) == 0 {
 		return
 	}
@@ -191,38 +191,38 @@ func (p *primary) advance() {
 		return
 	}
 	if p.queue = p.queue[1:]; len(p.queue) > 0 && p.queue[0].due <= p.Now() {
-		p.after(0, p.advance)
+		p.afterUnpaused(0, p.completeNext)
 	}
 	if e.mutation != nil {
 		p.g.commit(e.mutation)
 	}
-	e.end(txn.Executed)
+	e.complete(txn.Executed)
 }
 
 // Execute implements txn.Host.
 func (p *primary) Execute(s *txn.Step) {
-	done := once(p.run, "Done", s.Done)
+	done := expectOnce(p.run, "Done", s.Done)
 	switch {
 	case s.Kind == txn.Decide:
 		t := s.Transaction.(*transaction)
 		p.decide(t.request, s.Records, func() (reply, []int32) { return t.reply, decode(s.Payload) }, done)
-	case (s.Kind == txn.Read || s.Kind == txn.Prepare) && p.strikes(p.o.Trouble/4):
+	case (s.Kind == txn.Read || s.Kind == txn.Prepare) && p.injectFault(p.o.StepFaultRate/4):
 		outcome := txn.Invalid
 		if p.oneIn(2) {
 			outcome, s.Err = txn.Rejected, proto.ErrBusy
 		}
-		p.after(0, func() { done(outcome) })
-	case s.Kind == txn.Read && !p.holding && !p.closed && !p.changing(decode(s.Payload)) && p.oneIn(2):
+		p.afterUnpaused(0, func() { done(outcome) })
+	case s.Kind == txn.Read && !p.splitting && !p.closed && !p.hasWriteInFlight(decode(s.Payload)) && p.oneIn(2):
 		p.evaluate(s) // it need not wait for the writes of other keys
-		p.after(0, func() { done(txn.Executed) })
+		p.afterUnpaused(0, func() { done(txn.Executed) })
 	default:
-		s.Degraded = s.Unblocks && p.Now() < p.g.alone
+		s.Degraded = s.Unblocks && p.Now() < p.g.aloneUntil
 		p.submit(work{func() *mutation { return p.evaluate(s) }, done, s.Degraded})
 	}
 }
 
-// changing reports whether a mutation in flight writes any of the keys.
-func (p *primary) changing(keys []int32) bool {
+// hasWriteInFlight reports whether a mutation in flight writes any of the keys.
+func (p *primary) hasWriteInFlight(keys []int32) bool {
 	return slices.ContainsFunc(p.queue, func(e *entry) bool {
 		return e.mutation != nil && slices.ContainsFunc(e.mutation.effects, func(v int32) bool { return slices.Contains(keys, p.versions[v].key) })
 	})
@@ -235,22 +235,22 @@ func (p *primary) evaluate(s *txn.Step) *mutation {
 	case txn.Read:
 		s.Result = encode(nil, p.view.read(decode(s.Payload))...)
 	case txn.Prepare:
-		s.Result = encode(nil, p.view.effects(p.history, decode(s.Payload))...)
+		s.Result = encode(nil, p.view.evaluateWrites(p.history, decode(s.Payload))...)
 		records := slices.Clone(s.Records)
 		records[0].Content = slices.Concat(records[0].Content, s.Result)
 		return &mutation{records: records}
 	default:
-		return &mutation{records: s.Records, effects: p.within(decode(s.Payload), p.own.Contains)}
+		return &mutation{records: s.Records, effects: p.filterVersions(decode(s.Payload), p.keyRange.Contains)}
 	}
 	return nil
 }
 
 // After implements txn.Host.
-func (p *primary) After(d time.Duration, fn func()) { p.after(int64(d), fn) }
+func (p *primary) After(d time.Duration, fn func()) { p.afterUnpaused(int64(d), fn) }
 
 // Leased implements txn.Host.
 func (p *primary) Leased() bool {
-	return p.g.primary == p && p.inherited == 0 && p.Now() >= p.g.unleased
+	return p.g.primary == p && p.inherited == 0 && p.Now() >= p.g.noLeaseUntil
 }
 
 // Timestamp implements txn.Host.
@@ -260,13 +260,13 @@ func (p *primary) Timestamp() int64 { return p.timestamp }
 func (p *primary) Observe(timestamp int64) { p.timestamp = max(p.timestamp, timestamp) }
 
 // Skewed implements txn.Host.
-func (p *primary) Skewed(int64) bool { return p.o.Refusals && p.strikes(50) }
+func (p *primary) Skewed(int64) bool { return p.o.ReportSkew && p.injectFault(50) }
 
 // Reserve implements txn.Host.
 func (p *primary) Reserve(bytes int) bool {
-	if bytes > 0 && p.strikes(p.o.Trouble/2) {
+	if bytes > 0 && p.injectFault(p.o.StepFaultRate/2) {
 		return false
 	}
-	p.reserved += bytes
+	p.reservedBytes += bytes
 	return true
 }

@@ -13,27 +13,27 @@ import (
 type run struct {
 	sim.World
 	*history
-	o      Options
-	rng    *rand.Rand
-	hashes []uint64 // by key
-	groups []*group
-	routes []route
+	o         Options
+	rng       *rand.Rand
+	keyHashes []uint64 // by key
+	groups    []*group
+	routes    []route
 
-	faulty    bool  // the time of faults has not ended
-	working   int   // clients that have not finished
-	recovered int64 // the end of the second after an isolated failover
-	reserved  int
-	owed      int // callbacks that were not called yet
-	stats     txn.Stats
-	counts    Counts
-	hash      uint64
+	faultsActive     bool  // the time of faults has not ended
+	activeClients    int   // clients that have not finished
+	recoveryDeadline int64 // the end of the second after an isolated failover
+	reservedBytes    int
+	pendingCallbacks int // callbacks that were not called yet
+	stats            txn.Stats
+	counts           Counts
+	traceHash        uint64
 }
 
 // Counts says how much a run has exercised.
 type Counts struct {
 	Requests, Commits, Failovers, Splits, Restores int
-	// Revivals counts failovers that brought back a tail which the previous primary lacked.
-	Revivals int
+	// RevivedTails counts failovers that brought back a tail which the previous primary lacked.
+	RevivedTails int
 	// FurtherReads counts the rounds of reads after the locks.
 	FurtherReads int
 }
@@ -55,10 +55,10 @@ func (v *Violation) Error() string { return v.Checker + ": " + v.Text }
 
 // Run runs one seed's options.
 func Run(o Options) (res Result) {
-	r := &run{history: newHistory(o.Keys), o: o, rng: rand.New(rand.NewPCG(o.Seed, 0x7a1)), faulty: true}
+	r := &run{history: newHistory(o.Keys), o: o, rng: rand.New(rand.NewPCG(o.Seed, 0x7a1)), faultsActive: true}
 	defer func() {
 		r.counts.Requests, r.counts.Commits = len(r.ops), int(r.stats.Commits)
-		res = Result{Counts: r.counts, Options: o, Hash: r.hash, Events: r.Events()}
+		res = Result{Counts: r.counts, Options: o, Hash: r.traceHash, Events: r.Events()}
 		switch p := recover().(type) {
 		case nil:
 		case *Violation:
@@ -68,26 +68,26 @@ func Run(o Options) (res Result) {
 		}
 	}()
 	for range o.Keys {
-		r.hashes = append(r.hashes, r.rng.Uint64N(uint64(96+4*o.Keys))) // some are equal
+		r.keyHashes = append(r.keyHashes, r.rng.Uint64N(uint64(96+4*o.Keys))) // some are equal
 	}
 	for i := range int32(o.Partitions) {
 		r.addGroup(txn.Range{Index: i, Count: int32(o.Partitions)}, newStore(o.Keys), nil).elect()
 	}
 	for i := range o.Clients {
-		r.working++
-		(&client{run: r, id: uint64(i + 1), last: 3}).next()
+		r.activeClients++
+		(&client{run: r, id: uint64(i + 1), opsAfterFaults: 3}).scheduleNext()
 	}
 	r.scheduleFaults()
-	r.RunUntil(o.Length)
-	r.faulty = false
-	for r.working > 0 && r.Now() < o.Length+15*second {
+	r.RunUntil(o.FaultDuration)
+	r.faultsActive = false
+	for r.activeClients > 0 && r.Now() < o.FaultDuration+15*second {
 		r.RunUntil(r.Now() + 100*millisecond)
 	}
-	if r.working > 0 {
-		r.fail("live", "%d clients do not finish", r.working)
+	if r.activeClients > 0 {
+		r.fail("live", "%d clients do not finish", r.activeClients)
 		return res
 	}
-	if o.Weather == Calm && r.stats.Timeouts > 0 {
+	if o.Faults == NoFaults && r.stats.Timeouts > 0 {
 		r.fail("live", "%d lock waits have expired without a fault", r.stats.Timeouts)
 	}
 	r.check(r.settle("rest"), r.fail)
@@ -99,25 +99,25 @@ func (r *run) settle(checker string) []int32 {
 	r.RunUntil(r.Now() + 15*second)
 	for _, g := range r.groups {
 		if left := g.primary.part.Leftover(); left != "" {
-			r.fail(checker, "partition %v is not at rest: %s", g.own, left)
+			r.fail(checker, "partition %v is not at rest: %s", g.keyRange, left)
 		}
 		delete(g.state.slots, 0)
 		if len(g.state.slots) > 0 {
-			r.fail(checker, "partition %v keeps %d records", g.own, len(g.state.slots))
+			r.fail(checker, "partition %v keeps %d records", g.keyRange, len(g.state.slots))
 		}
 	}
-	if r.reserved != 0 || r.owed != 0 {
-		r.fail(checker, "%d bytes are still reserved, and %d callbacks were never called", r.reserved, r.owed)
+	if r.reservedBytes != 0 || r.pendingCallbacks != 0 {
+		r.fail(checker, "%d bytes are still reserved, and %d callbacks were never called", r.reservedBytes, r.pendingCallbacks)
 	}
-	return r.committed()
+	return r.committedVersions()
 }
 
-// committed returns the committed version of each key.
-func (r *run) committed() []int32 {
+// committedVersions returns the committed version of each key.
+func (r *run) committedVersions() []int32 {
 	versions := make([]int32, r.o.Keys)
 	for _, g := range r.groups {
-		for key, hash := range r.hashes {
-			if g.own.Contains(hash) {
+		for key, hash := range r.keyHashes {
+			if g.keyRange.Contains(hash) {
 				versions[key] = g.state.values[key]
 			}
 		}
@@ -127,22 +127,22 @@ func (r *run) committed() []int32 {
 
 // fail ends the run, unless the checker is turned off.
 func (r *run) fail(checker, format string, args ...any) {
-	if r.o.Only == "" || r.o.Only == checker {
+	if r.o.OnlyChecker == "" || r.o.OnlyChecker == checker {
 		panic(&Violation{checker, fmt.Sprintf("at %d ms: ", r.Now()/millisecond) + fmt.Sprintf(format, args...)})
 	}
 }
 
-// once wraps a callback that must be called exactly once.
-func once[T any](r *run, name string, fn func(T)) func(T) {
+// expectOnce wraps a callback that must be called exactly once.
+func expectOnce[T any](r *run, name string, fn func(T)) func(T) {
 	called := false
-	r.owed++
+	r.pendingCallbacks++
 	return func(v T) {
 		if called {
 			r.fail("rest", "%s is called twice", name)
 			return
 		}
 		called = true
-		r.owed--
+		r.pendingCallbacks--
 		fn(v)
 	}
 }
@@ -151,7 +151,7 @@ func (r *run) upTo(d int64) int64 { return r.rng.Int64N(d + 1) }
 
 func (r *run) oneIn(n int) bool { return r.rng.IntN(n) == 0 }
 
-// strikes reports whether a fault of storms with a rate per mille happens now.
-func (r *run) strikes(rate int) bool {
-	return r.faulty && r.o.Weather == Storm && r.rng.IntN(1000) < rate
+// injectFault reports whether a fault of storms with a rate per mille happens now.
+func (r *run) injectFault(rate int) bool {
+	return r.faultsActive && r.o.Faults == Storm && r.rng.IntN(1000) < rate
 }

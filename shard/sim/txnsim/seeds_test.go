@@ -27,11 +27,11 @@ func TestSeed(t *testing.T) {
 	o := Draw(*seedFlag)
 	o.Trace = os.Stdout
 	Run(o)
-	t.Logf("%+v", pass(t, *seedFlag))
+	t.Logf("%+v", mustPass(t, *seedFlag))
 }
 
-// pass runs a seed, which must not fail.
-func pass(t *testing.T, seed uint64) Result {
+// mustPass runs a seed, which must not fail.
+func mustPass(t *testing.T, seed uint64) Result {
 	t.Helper()
 	r := Run(Draw(seed))
 	if r.Failure != nil {
@@ -40,16 +40,16 @@ func pass(t *testing.T, seed uint64) Result {
 	return r
 }
 
-// campaign runs the seeds from first on while more says so.
-func campaign(t *testing.T, first uint64, more func(runs uint64) bool) (sum Counts) {
+// runSeeds runs the seeds from first on while more says so.
+func runSeeds(t *testing.T, first uint64, keepGoing func(runs uint64) bool) (sum Counts) {
 	var runs, events uint64
 	defer func() { t.Logf("%d seeds from %d passed: %d events, %+v", runs, first, events, sum) }()
-	for ; more(runs); runs++ {
-		r := pass(t, first+runs)
+	for ; keepGoing(runs); runs++ {
+		r := mustPass(t, first+runs)
 		events += r.Events
 		sum = Counts{
 			sum.Requests + r.Requests, sum.Commits + r.Commits, sum.Failovers + r.Failovers,
-			sum.Splits + r.Splits, sum.Restores + r.Restores, sum.Revivals + r.Revivals,
+			sum.Splits + r.Splits, sum.Restores + r.Restores, sum.RevivedTails + r.RevivedTails,
 			sum.FurtherReads + r.FurtherReads,
 		}
 	}
@@ -57,18 +57,18 @@ func campaign(t *testing.T, first uint64, more func(runs uint64) bool) (sum Coun
 }
 
 func TestFixedSeeds(t *testing.T) {
-	sum := campaign(t, 1, func(runs uint64) bool { return runs < testenv.Rounds[uint64](400) })
-	if min(sum.Commits, sum.Splits, sum.Restores, sum.Revivals, sum.FurtherReads) == 0 {
+	sum := runSeeds(t, 1, func(runs uint64) bool { return runs < testenv.Rounds[uint64](400) })
+	if min(sum.Commits, sum.Splits, sum.Restores, sum.RevivedTails, sum.FurtherReads) == 0 {
 		t.Errorf("something never happened: %+v", sum)
 	}
 }
 
 // A wide transaction learned one partition count for each attempt, with growing pauses.
-func TestWideTransactionDuringTwoSplits(t *testing.T) { pass(t, 7027299231281192) }
+func TestWideTransactionFinishesDuringTwoSplits(t *testing.T) { mustPass(t, 7027299231281192) }
 
 func TestSameSeedSameTrace(t *testing.T) {
 	for seed := range uint64(16) {
-		if first, again := pass(t, seed), pass(t, seed); first != again {
+		if first, again := mustPass(t, seed), mustPass(t, seed); first != again {
 			t.Errorf("%+v, then %+v", first, again)
 		}
 	}
@@ -81,7 +81,7 @@ func TestFreshSeeds(t *testing.T) {
 		t.Skip("fresh seeds: make sim runs them")
 	}
 	until := processorTime() + time.Duration(seconds)*time.Second
-	campaign(t, freshSeed(), func(uint64) bool { return processorTime() < until })
+	runSeeds(t, freshSeed(), func(uint64) bool { return processorTime() < until })
 }
 
 func freshSeed() uint64 { return uint64(time.Now().UnixNano()) >> 16 << 8 }

@@ -10,47 +10,47 @@ import (
 
 // request is one transmission of an operation.
 type request struct {
-	op       *op
-	repeat   bool // an earlier transmission may have taken effect, or may yet
-	deadline int64
-	answer   func(reply)
-	left     *bool // its client has stopped waiting
-	epoch    int32 // when it has asked Admits
+	op         *op
+	isRetry    bool // an earlier transmission may have taken effect, or may yet
+	deadline   int64
+	answer     func(reply)
+	clientLeft *bool // its client has stopped waiting
+	epoch      int32 // when it has asked Admits
 }
 
 // serve handles a client's request as a server does.
 func (p *primary) serve(q *request) {
 	o, part := q.op, p.part
 	q.epoch = p.epochFor(o)
-	locks := p.locks(o)
-	a := &txn.Access{Locks: locks, Read: o.plainRead, Client: o.client, Follows: o.follows != nil}
+	locks := p.locksFor(o)
+	a := &txn.Access{Locks: locks, Read: o.plainRead, Client: o.client, Follows: o.predecessor != nil}
 	if o.client == 0 && p.oneIn(2) { // a client that has had conflicts
 		a.Age = time.Duration(p.upTo(20 * p.o.Latency))
 	}
-	if o.hidden {
+	if o.keysUnknown {
 		a.Locks = nil
 	}
 	switch {
-	case p.closed || !p.own.Contains(locks[0].Hash): // the first key has the receipts
+	case p.closed || !p.keyRange.Contains(locks[0].Hash): // the first key has the receipts
 		q.answer(reply{outcome: refused})
-	case o.timed && o.plainRead && !p.fenced:
+	case o.seesExpiry && o.plainRead && !p.fenced:
 		q.answer(reply{outcome: refused})
-	case o.reservation.ID != 0, slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.own.Contains(l.Hash) }):
-		q.answer = once(p.run, "Fail or Decide", q.answer)
+	case o.reservation.ID != 0, slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.keyRange.Contains(l.Hash) }):
+		q.answer = expectOnce(p.run, "Fail or Decide", q.answer)
 		part.Begin(&transaction{p: p, request: q, began: p.Now()}, txn.Options{
 			Age: a.Age, Deadline: q.deadline, Extended: p.o.Extended, Reservation: o.reservation,
 		})
 	case part.Idle() || part.Admits(a):
-		p.proceed(q)
+		p.executeAdmitted(q)
 	default:
-		part.Wait(a, q.deadline, once(p.run, "resume", func(v txn.Verdict) {
+		part.Wait(a, q.deadline, expectOnce(p.run, "resume", func(v txn.Verdict) {
 			switch {
 			case v == txn.Proceed:
-				p.proceed(q)
+				p.executeAdmitted(q)
 			case v == txn.GiveUp:
 				q.answer(reply{outcome: refused})
 			case part.Closed():
-				p.asking = append(p.asking, func() { p.serve(q) })
+				p.awaitingOpen = append(p.awaitingOpen, func() { p.serve(q) })
 			default:
 				p.serve(q)
 			}
@@ -60,19 +60,19 @@ func (p *primary) serve(q *request) {
 
 // epochFor returns reply.epoch for an operation that is evaluated now.
 func (r *run) epochFor(o *op) int32 {
-	if !o.timed {
+	if !o.seesExpiry {
 		return 0
 	}
-	return int32(r.Now()/r.o.Epoch) + 1
+	return int32(r.Now()/r.o.ExpiryInterval) + 1
 }
 
-// locks returns the locks of an operation, beginning with that of its first key.
-func (r *run) locks(o *op) (locks []txn.Lock) {
+// locksFor returns the locks of an operation, beginning with that of its first key.
+func (r *run) locksFor(o *op) (locks []txn.Lock) {
 	add := func(key int32, write bool) {
-		if i := slices.IndexFunc(locks, func(l txn.Lock) bool { return l.Hash == r.hashes[key] }); i >= 0 {
+		if i := slices.IndexFunc(locks, func(l txn.Lock) bool { return l.Hash == r.keyHashes[key] }); i >= 0 {
 			locks[i].Write = locks[i].Write || write
 		} else {
-			locks = append(locks, txn.Lock{Hash: r.hashes[key], Write: write})
+			locks = append(locks, txn.Lock{Hash: r.keyHashes[key], Write: write})
 		}
 	}
 	for _, key := range o.reads {
@@ -84,29 +84,29 @@ func (r *run) locks(o *op) (locks []txn.Lock) {
 	return locks
 }
 
-// proceed executes an admitted request.
-func (p *primary) proceed(q *request) {
+// executeAdmitted executes an admitted request.
+func (p *primary) executeAdmitted(q *request) {
 	switch {
 	case !q.op.plainRead:
 		p.decide(q, nil, func() (reply, []int32) {
 			seen := p.view.read(q.op.reads)
-			return reply{outcome: succeeded, seen: seen}, p.writes(q.op, seen)
+			return reply{outcome: succeeded, seen: seen}, p.plannedWrites(q.op, seen)
 		}, func(txn.Outcome) {})
-	case q.op.hidden:
+	case q.op.keysUnknown:
 		p.answerRead(q, q.epoch, false)
 	case p.o.LateReads && p.oneIn(2): // as in a lane
 		admitted := p.Now()
-		p.after(p.upTo(4*p.o.Latency), func() {
-			hash := p.hashes[q.op.reads[0]]
-			p.answerRead(q, p.epochFor(q.op), !p.own.Contains(hash) || p.part.OverdueSince(hash, admitted))
+		p.afterUnpaused(p.upTo(4*p.o.Latency), func() {
+			hash := p.keyHashes[q.op.reads[0]]
+			p.answerRead(q, p.epochFor(q.op), !p.keyRange.Contains(hash) || p.part.OverdueSince(hash, admitted))
 		})
 	default:
 		p.answerRead(q, p.epochFor(q.op), false)
 	}
 }
 
-func (p *primary) answerRead(q *request, epoch int32, void bool) {
-	if void || !p.Leased() {
+func (p *primary) answerRead(q *request, epoch int32, mustRefuse bool) {
+	if mustRefuse || !p.Leased() {
 		q.answer(reply{outcome: refused})
 	} else {
 		q.answer(reply{succeeded, p.g.state.read(q.op.reads), epoch})
@@ -116,24 +116,24 @@ func (p *primary) answerRead(q *request, epoch int32, void bool) {
 // decide executes writes with a receipt, unless the operation has one, and answers the client.
 func (p *primary) decide(q *request, records []txn.Record, evaluate func() (reply, []int32), done func(txn.Outcome)) {
 	var result reply
-	var known, logged bool
+	var hasReceipt, logged bool
 	p.submit(work{func() *mutation {
-		if result, known = p.view.receipts[q.op.id]; known {
+		if result, hasReceipt = p.view.receipts[q.op.id]; hasReceipt {
 			return nil
 		}
 		var writes []int32
 		result, writes = evaluate()
-		if logged = len(writes)+len(records) > 0 || q.repeat; !logged {
+		if logged = len(writes)+len(records) > 0 || q.isRetry; !logged {
 			return nil
 		}
-		return &mutation{effects: p.view.effects(p.history, writes), records: records, op: q.op, reply: result}
+		return &mutation{effects: p.view.evaluateWrites(p.history, writes), records: records, op: q.op, reply: result}
 	}, func(o txn.Outcome) {
 		switch {
 		case o == txn.Unknown:
 			result = reply{outcome: unknown}
-		case o != txn.Executed, !known && !logged && !p.Leased():
+		case o != txn.Executed, !hasReceipt && !logged && !p.Leased():
 			result, o = reply{outcome: refused}, txn.Rejected
-		case known:
+		case hasReceipt:
 			o = txn.Rejected
 		}
 		q.answer(result)
@@ -149,14 +149,14 @@ type transaction struct {
 	reply reply
 
 	// The following belong to the present attempt.
-	evaluated bool
-	seen      []int32
-	later     [][]int32 // the keys of each round of further reads
+	evaluated  bool
+	seen       []int32
+	laterReads [][]int32 // the keys of each round of further reads
 }
 
 func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	var parts []txn.Part
-	for _, lock := range t.p.locks(t.op) {
+	for _, lock := range t.p.locksFor(t.op) {
 		own := l.RangeOf(lock.Hash)
 		i := slices.IndexFunc(parts, func(part txn.Part) bool { return part.Range == own })
 		if i < 0 {
@@ -171,16 +171,16 @@ func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	}
 	t.evaluated = false
 	t.seen = make([]int32, len(t.op.reads))
-	t.later = slices.DeleteFunc(rounds[1:], func(keys []int32) bool { return len(keys) == 0 })
-	t.finish(func() { done(parts) })
+	t.laterReads = slices.DeleteFunc(rounds[1:], func(keys []int32) bool { return len(keys) == 0 })
+	t.callNowOrLater(func() { done(parts) })
 }
 
 // drawRounds returns the keys to read with the locks, and those of each further round.
 func (t *transaction) drawRounds() [][]int32 {
-	if t.p.o.Rounds == 0 {
+	if t.p.o.MaxReadRounds == 0 {
 		return [][]int32{t.op.reads}
 	}
-	rounds := make([][]int32, 1+t.p.o.Rounds)
+	rounds := make([][]int32, 1+t.p.o.MaxReadRounds)
 	for _, key := range t.op.reads {
 		i := t.p.rng.IntN(len(rounds))
 		rounds[i] = append(rounds[i], key)
@@ -189,7 +189,7 @@ func (t *transaction) drawRounds() [][]int32 {
 }
 
 func (t *transaction) Evaluate(parts []txn.Part, done func()) {
-	if !t.evaluated && *t.left && t.p.Now()-t.began > abandonedAfter {
+	if !t.evaluated && *t.clientLeft && t.p.Now()-t.began > abandonedAfter {
 		t.p.fail("abandoned", "%v has got its locks after its client has left", t.op)
 	}
 	t.evaluated = true
@@ -199,22 +199,22 @@ func (t *transaction) Evaluate(parts []txn.Part, done func()) {
 			seen[slices.Index(t.op.reads, t.p.versions[v].key)] = v
 		}
 	}
-	if len(t.later) > 0 {
-		for _, key := range t.later[0] {
+	if len(t.laterReads) > 0 {
+		for _, key := range t.laterReads[0] {
 			part := t.partOf(parts, key)
 			part.More = encode(part.More, key)
 		}
-		t.later = t.later[1:]
+		t.laterReads = t.laterReads[1:]
 		t.p.counts.FurtherReads++
-		t.finish(done)
+		t.callNowOrLater(done)
 		return
 	}
-	for w := range slices.Chunk(t.p.writes(t.op, seen), 3) {
+	for w := range slices.Chunk(t.p.plannedWrites(t.op, seen), 3) {
 		part := t.partOf(parts, t.op.changes[w[1]].key)
 		part.Writes = encode(part.Writes, w...)
 	}
 	t.reply = reply{succeeded, seen, t.p.epochFor(t.op)}
-	t.finish(done)
+	t.callNowOrLater(done)
 }
 
 func (t *transaction) Reject(*txn.Response) { t.reply = reply{outcome: failed} }
@@ -223,26 +223,26 @@ func (t *transaction) Reject(*txn.Response) { t.reply = reply{outcome: failed} }
 const abandonedAfter = 200 * millisecond
 
 func (t *transaction) Lifetime() (left time.Duration, limited bool) {
-	return time.Duration(int64(t.reply.epoch)*t.p.o.Epoch - t.p.Now()), t.op.timed
+	return time.Duration(int64(t.reply.epoch)*t.p.o.ExpiryInterval - t.p.Now()), t.op.seesExpiry
 }
 
-func (t *transaction) Abandoned() bool { return *t.left }
+func (t *transaction) Abandoned() bool { return *t.clientLeft }
 
 func (t *transaction) Fail(proto.ErrCode) { t.answer(reply{outcome: refused}) }
 
 func (t *transaction) partOf(parts []txn.Part, key int32) *txn.Part {
 	return &parts[slices.IndexFunc(parts, func(part txn.Part) bool {
-		return slices.ContainsFunc(part.Locks, func(l txn.Lock) bool { return l.Hash == t.p.hashes[key] })
+		return slices.ContainsFunc(part.Locks, func(l txn.Lock) bool { return l.Hash == t.p.keyHashes[key] })
 	})]
 }
 
-// finish calls done now, or later as after the work of another goroutine.
-func (t *transaction) finish(done func()) {
+// callNowOrLater calls done now, or later as after the work of another goroutine.
+func (t *transaction) callNowOrLater(done func()) {
 	switch p := t.p; {
-	case p.strikes(p.o.Trouble):
-		p.after(p.upTo(500*millisecond), done)
+	case p.injectFault(p.o.StepFaultRate):
+		p.afterUnpaused(p.upTo(500*millisecond), done)
 	case p.oneIn(4):
-		p.after(p.upTo(p.o.Latency), done)
+		p.afterUnpaused(p.upTo(p.o.Latency), done)
 	default:
 		done()
 	}

@@ -17,12 +17,12 @@ type store struct {
 
 // mutation is an entry of the log.
 type mutation struct {
-	timestamp int64
-	count     int32   // of partitions, from this mutation on
-	effects   []int32 // versions
-	records   []txn.Record
-	op        *op // nil: no receipt
-	reply     reply
+	timestamp      int64
+	partitionCount int32   // of partitions, from this mutation on
+	effects        []int32 // versions
+	records        []txn.Record
+	op             *op // nil: no receipt
+	reply          reply
 }
 
 func newStore(keys int) *store {
@@ -60,13 +60,13 @@ func (s *store) read(keys []int32) (versions []int32) {
 	return versions
 }
 
-// effects evaluates writes, which are triples of an operation, the index of its change, and the
+// evaluateWrites evaluates writes, which are triples of an operation, the index of its change, and the
 // version that it has read or blind. An effect replaces the whole list, so a lost update shows.
-func (s *store) effects(h *history, writes []int32) (versions []int32) {
+func (s *store) evaluateWrites(h *history, writes []int32) (versions []int32) {
 	for w := range slices.Chunk(writes, 3) {
 		o, base := h.ops[w[0]], w[2]
 		c := o.changes[w[1]]
-		if base == blind {
+		if base == blindWrite {
 			base = s.values[c.key]
 		}
 		versions = append(versions, h.extend(base, o, c.amount))
@@ -78,9 +78,9 @@ func (s *store) records() []txn.Record {
 	return must(txn.ReadRecords(func(slot uint32) []byte { return slices.Clone(s.slots[slot]) }))
 }
 
-// within returns the versions whose keys have hashes that keep accepts.
-func (r *run) within(versions []int32, keep func(hash uint64) bool) []int32 {
-	return slices.DeleteFunc(versions, func(v int32) bool { return !keep(r.hashes[r.versions[v].key]) })
+// filterVersions returns the versions whose keys have hashes that keep accepts.
+func (r *run) filterVersions(versions []int32, keep func(hash uint64) bool) []int32 {
+	return slices.DeleteFunc(versions, func(v int32) bool { return !keep(r.keyHashes[r.versions[v].key]) })
 }
 
 // encode appends numbers to a payload.
