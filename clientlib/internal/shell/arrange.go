@@ -88,7 +88,7 @@ func arrangeTyped(root *cobra.Command, line []string, quoted []int) ([]string, e
 	for _, r := range interpretations(cmd, typed) {
 		options, args, stray, ok := r.split(cmd, typed, literal)
 		switch {
-		case !ok || !accepts(cmd, datacmd.WithPiped(options, args)):
+		case !ok || !accepts(cmd, datacmd.InsertStdinPlaceholder(options, args)):
 		case stray != "":
 			return line, strayOption(cmd, stray)
 		default:

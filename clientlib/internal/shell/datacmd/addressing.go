@@ -39,12 +39,12 @@ type records interface {
 		o *clientlib.CheckAndMutateOptions) (*clientlib.CheckAndMutateResult, error)
 }
 
-const redisUsage = `take a Redis key and a hash field, or "" for the key itself; the default if the table has a layout`
+const redisFlagUsage = `take a Redis key and a hash field, or "" for the key itself; the default if the table has a layout`
 
 // AddKeyFlags gives data commands --redis and --raw, and returns them.
 func AddKeyFlags(commands ...*cobra.Command) []*cobra.Command {
 	for _, cmd := range commands {
-		redisFlag(cmd, redisUsage)
+		redisFlag(cmd, redisFlagUsage)
 		if cmd.Flags().Lookup(FlagRaw) == nil {
 			cmd.Flags().Bool(FlagRaw, false, "take the keys of stored records, also if the table has a Redis layout")
 		}
@@ -110,7 +110,7 @@ func ActsOnRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKe
 	case err != nil || !stored:
 		return true, err
 	}
-	kind, err := redisKeys(c, t).Type(ctx, hashKey)
+	kind, err := asRedisTable(c, t).Type(ctx, hashKey)
 	return kind != redisrecords.None, err
 }
 
@@ -127,7 +127,7 @@ func hasRecords(ctx context.Context, t *clientlib.Table, hashKey []byte, sortKey
 	return len(rows) > 0 || !all, err
 }
 
-func redisKeys(c *cli.Call, t *clientlib.Table) redisrecords.Table {
+func asRedisTable(c *cli.Call, t *clientlib.Table) redisrecords.Table {
 	return redisrecords.Table{Stored: t, Compressor: c.Compressor(), AnyType: wantsRedis(c)}
 }
 
@@ -139,7 +139,7 @@ func onRecords(c *cli.Call, hashKey []byte, sortKeys [][]byte, f func(context.Co
 		case err != nil:
 			return err
 		case byKey:
-			return withRemedy(f(ctx, redisKeys(c, t)))
+			return withRemedy(f(ctx, asRedisTable(c, t)))
 		}
 		switch err := f(ctx, t); {
 		case err != nil || wantsRaw(c):
@@ -170,16 +170,16 @@ func withRemedy(err error) error {
 	return fmt.Errorf("%w: `hash_scan` shows it, and a Redis client can change it; %s", err, raw)
 }
 
-// isAbsent reports whether an error means that the key's type has no such record: a field of a
+// isMissingForType reports whether an error means that the key's type has no such record: a field of a
 // string, or the string of a collection.
-func isAbsent(c *cli.Call, err error) bool {
+func isMissingForType(c *cli.Call, err error) bool {
 	var wrong *redisrecords.WrongType
 	return !wantsRedis(c) && errors.As(err, &wrong) && (wrong.Has == redisrecords.String || wrong.Want == redisrecords.String)
 }
 
-// orNotFound gives an error for which isAbsent holds the exit code of a missing record.
+// orNotFound gives an error for which isMissingForType holds the exit code of a missing record.
 func orNotFound(c *cli.Call, err error) error {
-	if isAbsent(c, err) {
+	if isMissingForType(c, err) {
 		return fmt.Errorf("%w: %w", cli.ErrNotFound, err)
 	}
 	return err
@@ -191,7 +191,7 @@ func getValue(c *cli.Call, hashKey, sortKey []byte) (value []byte, err error) {
 	err = onRecords(c, hashKey, [][]byte{sortKey}, func(ctx context.Context, r records) (err error) {
 		value, err = r.Get(ctx, hashKey, sortKey)
 		if t, stored := r.(*clientlib.Table); stored && wantsRaw(c) && value == nil && err == nil && t.RedisLayout() != "" {
-			value, err = redisKeys(c, t).Get(ctx, hashKey, sortKey)
+			value, err = asRedisTable(c, t).Get(ctx, hashKey, sortKey)
 		}
 		if value == nil && err == nil {
 			return cli.ErrNotFound

@@ -33,13 +33,13 @@ type changeLine struct {
 func ChangesCommand(s *cli.Shell) *cobra.Command {
 	var tokenFile, hashKey, prefix string
 	var count int
-	var part clientlib.ChangesOptions
+	var options clientlib.ChangesOptions
 	cmd := s.Command(cli.GroupWhole, "changes", "follow the writes to the current table as lines of JSON, until it is interrupted", func(c *cli.Call, _ []string) error {
 		keys, err := c.AllBytes([]string{hashKey, prefix}, 1, cli.HashKey)
 		if err != nil {
 			return err
 		}
-		part.HashKey, part.HashKeyPrefix = keys[0], keys[1]
+		options.HashKey, options.HashKeyPrefix = keys[0], keys[1]
 		ctx, cancel := c.WithTimeout()
 		t, err := c.Open(ctx)
 		cancel()
@@ -55,8 +55,8 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 		}
-		view := changeViewOf(c, t, &part)
-		feed, err := t.ChangesOpt(c.Ctx, token, &part)
+		view := changeViewOf(c, t, &options)
+		feed, err := t.ChangesOpt(c.Ctx, token, &options)
 		if errors.Is(err, clientlib.ErrArgument) {
 			return cli.UsageError{Err: err}
 		}
@@ -89,7 +89,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			if err != nil {
 				return errors.Join(explainLostToken(err, tokenFile), save())
 			}
-			if key, shown := view.ofChange(change); shown {
+			if key, shown := view.parseChange(change); shown {
 				if err := printChange(c, change, key); err != nil {
 					return err
 				}
@@ -108,8 +108,8 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 	cmd.Flags().IntVar(&count, "count", 0, "stop after this many changes; 0: no limit")
 	cmd.Flags().StringVar(&hashKey, "hash_key", "", "only the changes of this hash key")
 	cmd.Flags().StringVar(&prefix, "hash_key_prefix", "", "only the changes of hash keys with this prefix")
-	cmd.Flags().IntVar(&part.Consumers, "consumers", 1, "divide the partitions among this many consumers")
-	cmd.Flags().IntVar(&part.Consumer, "consumer", 0, "read the partitions of this consumer, counted from 0")
+	cmd.Flags().IntVar(&options.Consumers, "consumers", 1, "divide the partitions among this many consumers")
+	cmd.Flags().IntVar(&options.Consumer, "consumer", 0, "read the partitions of this consumer, counted from 0")
 	redisFlag(cmd, "leave out internal records, and match --hash_key and --hash_key_prefix against Redis keys")
 	return cli.Note(cmd, cli.NotePlain)
 }

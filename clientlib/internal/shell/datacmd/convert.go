@@ -23,29 +23,29 @@ import (
 // count of the table in use.
 func ConvertCommands(s *cli.Shell) []*cobra.Command {
 	var version int
-	apart := s.Command(cli.GroupOffline, "rdb_value_hex2str <value_in_hex>", "decode a stored value", func(c *cli.Call, args []string) error {
-		return valueHex(c, args[0], version)
+	decodeValue := s.Command(cli.GroupOffline, "rdb_value_hex2str <value_in_hex>", "decode a stored value", func(c *cli.Call, args []string) error {
+		return decodeStoredValue(c, args[0], version)
 	})
-	apart.Flags().IntVar(&version, "data_version", 1, "value format: 0, 1 or 2")
-	index := s.Command(cli.GroupData, "partition_index <hash_key>", "show which partition of the current table a hash key belongs to",
+	decodeValue.Flags().IntVar(&version, "data_version", 1, "value format: 0, 1 or 2")
+	partitionIndex := s.Command(cli.GroupData, "partition_index <hash_key>", "show which partition of the current table a hash key belongs to",
 		func(c *cli.Call, args []string) error {
-			return hash(c, args[0], "")
+			return printKeyHash(c, args[0], "")
 		})
-	located := AddKeyFlags(
+	hashCommands := AddKeyFlags(
 		cli.Note(s.Command(cli.GroupData, "hash <hash_key> <sort_key>", "show the hash of a key and the partition it belongs to",
 			func(c *cli.Call, args []string) error {
-				return hash(c, args[0], args[1])
+				return printKeyHash(c, args[0], args[1])
 			}), cli.NoteNoDash),
-		cli.Note(index, cli.NoteNoDash),
+		cli.Note(partitionIndex, cli.NoteNoDash),
 	)
-	return append(located,
-		cli.Note(s.Command(cli.GroupOffline, "rdb_key_str2hex <hash_key> <sort_key>", "encode a key as it is stored", keyHex), cli.NoteNoDash),
-		s.Command(cli.GroupOffline, "rdb_key_hex2str <rdb_key_in_hex>", "decode a stored key", hexKey),
-		apart,
+	return append(hashCommands,
+		cli.Note(s.Command(cli.GroupOffline, "rdb_key_str2hex <hash_key> <sort_key>", "encode a key as it is stored", encodeStoredKey), cli.NoteNoDash),
+		s.Command(cli.GroupOffline, "rdb_key_hex2str <rdb_key_in_hex>", "decode a stored key", decodeStoredKey),
+		decodeValue,
 	)
 }
 
-func hash(c *cli.Call, words ...string) error {
+func printKeyHash(c *cli.Call, words ...string) error {
 	b, err := c.AllBytes(words, 1, cli.HashKey, cli.SortKey)
 	if err != nil {
 		return err
@@ -80,8 +80,8 @@ func hash(c *cli.Call, words ...string) error {
 	return c.Print(&d)
 }
 
-func keyHex(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+func encodeStoredKey(c *cli.Call, args []string) error {
+	h, k, err := parseKey(c, args)
 	if err != nil {
 		return err
 	}
@@ -93,8 +93,8 @@ func keyHex(c *cli.Call, args []string) error {
 	return c.Out.Object(`"`+text+`"`, "hex", text)
 }
 
-// unhexed reads hex digits, with or without 0x and quotes.
-func unhexed(arg string) ([]byte, error) {
+// parseHex reads hex digits, with or without 0x and quotes.
+func parseHex(arg string) ([]byte, error) {
 	b, err := hex.DecodeString(strings.TrimPrefix(strings.Trim(arg, `"'`), "0x"))
 	if err != nil {
 		return nil, cli.Usagef("%q: %v", arg, err)
@@ -102,8 +102,8 @@ func unhexed(arg string) ([]byte, error) {
 	return b, nil
 }
 
-func hexKey(c *cli.Call, args []string) error {
-	raw, err := unhexed(args[0])
+func decodeStoredKey(c *cli.Call, args []string) error {
+	raw, err := parseHex(args[0])
 	if err != nil {
 		return err
 	}
@@ -115,10 +115,10 @@ func hexKey(c *cli.Call, args []string) error {
 	return c.Out.Object(fmt.Sprintf("hash_key: %s\nsort_key: %s", c.Quoted(cli.HashKey, h), c.Quoted(cli.SortKey, k)), "hash_key", c.Shown(cli.HashKey, h), "sort_key", c.Shown(cli.SortKey, k))
 }
 
-// valueHex takes a stored value apart: u32 expiry; in layouts 1 and 2 a u64 of timestamp, cluster and
+// decodeStoredValue takes a stored value apart: u32 expiry; in layouts 1 and 2 a u64 of timestamp, cluster and
 // deletion mark; in layout 2 a byte 0x82 in front.
-func valueHex(c *cli.Call, arg string, version int) error {
-	raw, err := unhexed(arg)
+func decodeStoredValue(c *cli.Call, arg string, version int) error {
+	raw, err := parseHex(arg)
 	if err != nil {
 		return err
 	}

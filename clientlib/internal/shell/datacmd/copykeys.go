@@ -32,8 +32,8 @@ type tableCopy struct {
 	records, keys, scripts atomic.Int64 // written
 	existed, leftOut       atomic.Int64 // records and keys
 
-	noted sync.Once
-	mu    sync.Mutex // of the error output
+	methodNotice sync.Once
+	mu           sync.Mutex // of the error output
 }
 
 func (j *tableCopy) run() error {
@@ -43,7 +43,7 @@ func (j *tableCopy) run() error {
 			return j.copyRecords(&j.flags, rows)
 		}, func(int) { j.bar.Part() })
 	}
-	scan, err := s.scan(j.call.Ctx)
+	scan, err := s.newScan(j.call.Ctx)
 	if err != nil {
 		return err
 	}
@@ -76,11 +76,11 @@ func (j *tableCopy) notice(format string, args ...any) {
 	fmt.Fprintf(j.call.Opt.Err, format+"\n", args...)
 }
 
-// maxNamed is the number of records and keys that are named when they are left out.
-const maxNamed = 100
+// maxLeftOutNotices is the number of records and keys that are named when they are left out.
+const maxLeftOutNotices = 100
 
 func (j *tableCopy) leaveOut(subject, why string) error {
-	if j.leftOut.Add(1) <= maxNamed {
+	if j.leftOut.Add(1) <= maxLeftOutNotices {
 		j.notice("left out: %s: %s", subject, why)
 	}
 	return nil
@@ -106,11 +106,11 @@ func (j *tableCopy) leaveOutGap(g clientlib.Gap) {
 	j.notice("left out: the records between %s and %s: they are unreadable", name(g.After, "the start"), name(g.Before, "the end"))
 }
 
-// method returns the target's method, and warns once if it is not atomic.
-func (j *tableCopy) method(ctx context.Context) (wholekey.Method, error) {
+// writeMethod returns the target's method, and warns once if it is not atomic.
+func (j *tableCopy) writeMethod(ctx context.Context) (wholekey.Method, error) {
 	m, err := j.target.Method(ctx)
 	if err == nil && m != wholekey.Atomic {
-		j.noted.Do(func() {
+		j.methodNotice.Do(func() {
 			if m == wholekey.Commands {
 				j.notice("note: %s", wholekey.NotAtomic)
 			} else {
@@ -144,16 +144,16 @@ func (j *tableCopy) report(err error) error {
 // partitionCopy copies one partition.
 type partitionCopy struct {
 	*tableCopy
-	ctx     context.Context
-	writer  *wholekey.Writer
-	native  recordBatch
-	loading errgroup.Group // scripts, of which EVAL may have stored many
+	ctx         context.Context
+	writer      *wholekey.Writer
+	native      recordBatch
+	scriptLoads errgroup.Group // scripts, of which EVAL may have stored many
 }
 
 func (p *partitionCopy) run(scan *wholekey.Scan, part int) error {
 	p.writer = p.target.NewWriter(p.ctx, wholekey.WriterOptions{Keep: p.flags.noOverwrite, InFlight: p.flags.concurrency})
 	p.native = recordBatch{size: p.source.request.Options().BatchSize, write: p.copyNative}
-	p.loading.SetLimit(p.flags.concurrency)
+	p.scriptLoads.SetLimit(p.flags.concurrency)
 	a := &wholekey.Assembler{Key: p.copyKey, Script: p.copyScript, Stray: p.leaveOutRecord, Torn: p.leaveOutKey}
 	if p.target.Table.RedisLayout() == "" {
 		a.Native = p.native.add
@@ -162,7 +162,7 @@ func (p *partitionCopy) run(scan *wholekey.Scan, part int) error {
 	if err == nil {
 		err = p.native.flush()
 	}
-	return cmp.Or(err, p.writer.Close(), p.loading.Wait())
+	return cmp.Or(err, p.writer.Close(), p.scriptLoads.Wait())
 }
 
 // isRedisConflict reports whether a table has refused a native write because of a Redis key.
@@ -190,7 +190,7 @@ func (p *partitionCopy) copyNative(rows []*clientlib.Record) error {
 	}
 	err := p.copyRecords(&flags, rows)
 	for err == nil && len(large) > 0 {
-		err = p.write(stringPiece(<-large))
+		err = p.writePiece(stringPiece(<-large))
 	}
 	for err == nil && len(conflicts) > 0 {
 		switch r := <-conflicts; {
@@ -199,7 +199,7 @@ func (p *partitionCopy) copyNative(rows []*clientlib.Record) error {
 		case !isString(r):
 			err = p.leaveOutRecord(r, "the target has a Redis key of another type under this hash key")
 		default:
-			err = p.write(stringPiece(r))
+			err = p.writePiece(stringPiece(r))
 		}
 	}
 	return err
@@ -238,13 +238,13 @@ func stringPiece(r *clientlib.Record) *keystore.Piece {
 }
 
 func (p *partitionCopy) copyKey(k *wholekey.Key) error {
-	method, err := p.method(p.ctx)
+	method, err := p.writeMethod(p.ctx)
 	switch from := p.source.table; {
 	case err != nil:
 		return err
 	case method == wholekey.NoRedis:
 		return k.EachRecord(p.native.add)
-	case isVisible(from, k):
+	case isVisibleToRedis(from, k):
 	// A hidden key could replace the visible one of its name. Records under their own hash key are
 	// ordinary data if either table has no layout.
 	case !bytes.Equal(k.Name, k.HashKey) || from.RedisLayout() != "" && p.target.Table.RedisLayout() != "":
@@ -254,10 +254,10 @@ func (p *partitionCopy) copyKey(k *wholekey.Key) error {
 		p.notice("incomplete: key %.200q may lack elements that are unreadable", k.Name)
 	}
 	defer p.bar.Items(k.Records)
-	return k.Pieces(p.write)
+	return k.Pieces(p.writePiece)
 }
 
-func (p *partitionCopy) write(piece *keystore.Piece) error {
+func (p *partitionCopy) writePiece(piece *keystore.Piece) error {
 	if p.flags.noTTL {
 		piece.Expires = 0
 		for i := range piece.Items {
@@ -284,7 +284,7 @@ func (p *partitionCopy) copyScript(r *clientlib.Record) error {
 	} else if method == wholekey.NoRedis {
 		return p.native.add(r)
 	}
-	p.loading.Go(func() error {
+	p.scriptLoads.Go(func() error {
 		err := p.target.CopyScript(p.ctx, r, p.flags.noOverwrite)
 		if err == nil && !keystore.IsFunction(r.SortKey) {
 			p.scripts.Add(1)

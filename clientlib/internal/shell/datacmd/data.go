@@ -37,13 +37,13 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 		cmd.Flags().String(FlagTTL, "", "time to live, in seconds or with a unit such as 30m")
 	}
 	del := s.Command(cli.GroupData, "del <hash_key> <sort_key>", "delete a record", del)
-	redisFlag(get, redisUsage)
-	usual := set.Args
+	redisFlag(get, redisFlagUsage)
+	checkArgs := set.Args
 	set.Args = func(cmd *cobra.Command, args []string) error {
 		if piped, _ := cmd.Flags().GetBool(FlagStdin); piped { // false for a flag that is not there
-			args = WithPiped([]string{"--" + FlagStdin}, args)
+			args = InsertStdinPlaceholder([]string{"--" + FlagStdin}, args)
 		}
-		return usual(cmd, args)
+		return checkArgs(cmd, args)
 	}
 	return append(AddKeyFlags(
 		cli.Note(set, cli.NoteNoDash, cli.NoteWrites),
@@ -55,13 +55,13 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 		cli.Note(s.Command(cli.GroupData, "count <hash_key>", "count the records of a hash key", count), cli.NoteNoDash),
 		cli.Note(multiSet, cli.NoteNoDash, cli.NoteWrites),
 		cli.Note(s.Command(cli.GroupData, "multi_get <hash_key> [sort_key...]", "read records of a hash key; all of them if no sort key is given", multiGet), cli.NoteNoDash),
-		cli.Note(s.Command(cli.GroupData, "multi_get_sortkeys <hash_key>", "list the sort keys of a hash key", sortKeys), cli.NoteNoDash),
+		cli.Note(s.Command(cli.GroupData, "multi_get_sortkeys <hash_key>", "list the sort keys of a hash key", multiGetSortKeys), cli.NoteNoDash),
 		cli.Note(s.Command(cli.GroupData, "multi_del <hash_key> <sort_key> [sort_key...]", "delete several records of a hash key atomically", multiDel), cli.NoteNoDash, cli.NoteWrites),
 	), cli.Note(get, cli.NoteNoDash, cli.NoteGreedy))
 }
 
-// record reads the first two arguments as a key.
-func record(c *cli.Call, args []string) (h, k []byte, err error) {
+// parseKey reads the first two arguments as a key.
+func parseKey(c *cli.Call, args []string) (h, k []byte, err error) {
 	b, err := c.AllBytes(args[:2], 1, cli.HashKey, cli.SortKey)
 	if err != nil {
 		return nil, nil, err
@@ -102,14 +102,14 @@ func printRaw(c *cli.Call, v []byte) error {
 func set(c *cli.Call, args []string) error {
 	piped, _ := c.Cmd.Flags().GetBool(FlagStdin)
 	if piped {
-		args = WithPiped([]string{"--" + FlagStdin}, args)
+		args = InsertStdinPlaceholder([]string{"--" + FlagStdin}, args)
 	}
 	b, err := c.AllBytes(args[:3], 1, cli.HashKey, cli.SortKey, cli.Value)
 	if err != nil {
 		return err
 	}
 	if piped {
-		if b[2], err = stdin(c); err != nil {
+		if b[2], err = readStdinValue(c); err != nil {
 			return err
 		}
 	}
@@ -133,17 +133,17 @@ func set(c *cli.Call, args []string) error {
 	})
 }
 
-// largestPiped bounds what is read of standard input: no server takes a request of this size.
-const largestPiped = 64 << 20
+// maxStdinBytes bounds what is read of standard input: no server takes a request of this size.
+const maxStdinBytes = 64 << 20
 
-func stdin(c *cli.Call) ([]byte, error) {
+func readStdinValue(c *cli.Call) ([]byte, error) {
 	if c.InSession {
 		return nil, cli.Usagef("--%s: standard input has the commands here; use it with a command of its own, as in pegasus-shell -t TABLE set KEY SORT --%s <FILE",
 			FlagStdin, FlagStdin)
 	}
-	b, err := io.ReadAll(io.LimitReader(c.Opt.In, largestPiped+1))
-	if err == nil && len(b) > largestPiped {
-		err = cli.Usagef("standard input has more than %d MiB, which no value can have", largestPiped>>20)
+	b, err := io.ReadAll(io.LimitReader(c.Opt.In, maxStdinBytes+1))
+	if err == nil && len(b) > maxStdinBytes {
+		err = cli.Usagef("standard input has more than %d MiB, which no value can have", maxStdinBytes>>20)
 	}
 	return b, err
 }
@@ -176,7 +176,7 @@ func parseTTL(text string) (time.Duration, error) {
 }
 
 func del(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+	h, k, err := parseKey(c, args)
 	if err != nil {
 		return err
 	}
@@ -189,16 +189,16 @@ func del(c *cli.Call, args []string) error {
 }
 
 func exist(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+	h, k, err := parseKey(c, args)
 	if err != nil {
 		return err
 	}
 	return onRecords(c, h, [][]byte{k}, func(ctx context.Context, t records) error {
-		there, err := t.Exist(ctx, h, k)
-		if err != nil && !isAbsent(c, err) {
+		exists, err := t.Exist(ctx, h, k)
+		if err != nil && !isMissingForType(c, err) {
 			return err
 		}
-		if err := errors.Join(c.Out.Object(strconv.FormatBool(there), "exist", there), orNotFound(c, err)); err != nil || there {
+		if err := errors.Join(c.Out.Object(strconv.FormatBool(exists), "exist", exists), orNotFound(c, err)); err != nil || exists {
 			return err
 		}
 		return cli.QuietError{Err: cli.ErrNotFound}
@@ -206,7 +206,7 @@ func exist(c *cli.Call, args []string) error {
 }
 
 func ttl(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+	h, k, err := parseKey(c, args)
 	if err != nil {
 		return err
 	}
@@ -225,7 +225,7 @@ func ttl(c *cli.Call, args []string) error {
 }
 
 func expire(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+	h, k, err := parseKey(c, args)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func expire(c *cli.Call, args []string) error {
 }
 
 func incr(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+	h, k, err := parseKey(c, args)
 	if err != nil {
 		return err
 	}
@@ -313,7 +313,7 @@ func multiGet(c *cli.Call, args []string) error {
 	return rangeGet(c, &rangeRead{hashKey: b[0], sortKeys: b[1:], limit: -1})
 }
 
-func sortKeys(c *cli.Call, args []string) error {
+func multiGetSortKeys(c *cli.Call, args []string) error {
 	h, err := c.Bytes(cli.HashKey, args[0])
 	if err != nil {
 		return err
@@ -375,11 +375,11 @@ func (r *rangeRead) read(ctx context.Context, t records) ([]*clientlib.KeyValue,
 func printRows(c *cli.Call, rows []*clientlib.KeyValue, noValue, more bool) error {
 	if c.Out.JSON {
 		var d report.Doc
-		heads := []string{"sort_key", "value"}
+		columns := []string{"sort_key", "value"}
 		if noValue {
-			heads = heads[:1]
+			columns = columns[:1]
 		}
-		t := d.Table("records", heads...)
+		t := d.Table("records", columns...)
 		for _, r := range rows {
 			if noValue {
 				t.Row(c.Shown(cli.SortKey, r.SortKey))
@@ -419,8 +419,8 @@ func multiDel(c *cli.Call, args []string) error {
 	})
 }
 
-// WithPiped inserts a placeholder for the value that comes from standard input.
-func WithPiped(options, args []string) []string {
+// InsertStdinPlaceholder inserts a placeholder for the value that comes from standard input.
+func InsertStdinPlaceholder(options, args []string) []string {
 	if len(args) < 2 || !slices.Contains(options, "--"+FlagStdin) {
 		return args
 	}

@@ -15,10 +15,10 @@ import (
 
 const rawDeletion = "delete record by record, even if that tears Redis keys"
 
-// deleteWhole deletes the Redis keys and native records that feed gives to an Assembler. It calls
+// deleteWholeKeys deletes the Redis keys and native records that feed gives to an Assembler. It calls
 // each with their records, before they are gone. The servers remove the remains of large keys and
 // their due entries.
-func deleteWhole(ctx context.Context, c *cli.Call, target *wholekey.Target, each func(*clientlib.Record) error,
+func deleteWholeKeys(ctx context.Context, c *cli.Call, target *wholekey.Target, each func(*clientlib.Record) error,
 	feed func(*wholekey.Assembler) error) error {
 	writer := target.NewWriter(ctx, wholekey.WriterOptions{InFlight: Writers})
 	batch := recordBatch{size: 500, write: func(rows []*clientlib.Record) error { return removeAll(c, target.Table, rows) }}
@@ -26,7 +26,7 @@ func deleteWhole(ctx context.Context, c *cli.Call, target *wholekey.Target, each
 	err := feed(&wholekey.Assembler{Native: native, Script: native, Key: func(k *wholekey.Key) error {
 		if method, err := target.Method(ctx); err != nil {
 			return err
-		} else if method == wholekey.NoRedis || !isVisible(target.Table, k) {
+		} else if method == wholekey.NoRedis || !isVisibleToRedis(target.Table, k) {
 			return k.EachRecord(native)
 		}
 		if err := k.EachRecord(each); err != nil {
@@ -51,14 +51,14 @@ func (s *keySource) needsDeletionByKey(c *cli.Call) (bool, error) {
 	if s.splitsKeys() {
 		return false, s.refuseCollections(c, "filters on sort keys or values")
 	}
-	content, err := s.redisContent(c)
+	content, err := s.describeRedisContent(c)
 	return content != "", err
 }
 
 // deleteKeys deletes the selection, each Redis key at once.
 func (s *keySource) deleteKeys(c *cli.Call, bar *progress.Bar) error {
 	s.request.NoValue = false // heads are recognized by their values
-	scan, err := s.scan(c.Ctx)
+	scan, err := s.newScan(c.Ctx)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (s *keySource) deleteKeys(c *cli.Call, bar *progress.Bar) error {
 		return nil
 	}
 	return s.eachPartition(c.Ctx, func(ctx context.Context, part int) error {
-		err := deleteWhole(ctx, c, target, count, func(a *wholekey.Assembler) error { return scan.Partition(ctx, part, a) })
+		err := deleteWholeKeys(ctx, c, target, count, func(a *wholekey.Assembler) error { return scan.Partition(ctx, part, a) })
 		if err == nil {
 			bar.Part()
 		}
@@ -76,9 +76,9 @@ func (s *keySource) deleteKeys(c *cli.Call, bar *progress.Bar) error {
 	})
 }
 
-// rangeDeletion returns a function like deleteRange that tears no Redis key, or fails if the range
+// chooseRangeDeleter returns a function like deleteRange that tears no Redis key, or fails if the range
 // would.
-func rangeDeletion(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]byte) error) (int, error), error) {
+func chooseRangeDeleter(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]byte) error) (int, error), error) {
 	t, err := c.Open(c.Ctx)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func deleteFields(c *cli.Call, h hashScan, each func(sortKey []byte) error) (rem
 	if err != nil {
 		return 0, err
 	}
-	keys := redisKeys(c, t)
+	keys := asRedisTable(c, t)
 	err = keys.Scan(c.Ctx, h.hashKey, h.sortKeys(), true, func(rows []*clientlib.KeyValue) (bool, error) {
 		var names [][]byte
 		for _, r := range rows {
@@ -144,7 +144,7 @@ func deleteHashKey(c *cli.Call, h hashScan, each func(sortKey []byte) error) (re
 		return 0, err
 	}
 	h.NoValue, h.WithTTL, h.OneState = false, true, true
-	err = deleteWhole(c.Ctx, c, &wholekey.Target{Table: t}, func(r *clientlib.Record) error {
+	err = deleteWholeKeys(c.Ctx, c, &wholekey.Target{Table: t}, func(r *clientlib.Record) error {
 		removed++
 		return each(r.SortKey)
 	}, func(a *wholekey.Assembler) error {

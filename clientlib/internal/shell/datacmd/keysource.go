@@ -46,9 +46,9 @@ func (s *keySource) eachPartition(ctx context.Context, f func(ctx context.Contex
 	return group.Wait()
 }
 
-// redisContent describes the reason to treat the selection as Redis keys, or is empty if it has
+// describeRedisContent describes the reason to treat the selection as Redis keys, or is empty if it has
 // none of several records.
-func (s *keySource) redisContent(c *cli.Call) (string, error) {
+func (s *keySource) describeRedisContent(c *cli.Call) (string, error) {
 	if layout := s.table.RedisLayout(); layout != "" {
 		return fmt.Sprintf("table %s has %s=%s", s.table.Name(), proto.EnvRedisLayout, layout), nil
 	}
@@ -76,15 +76,15 @@ func (s *keySource) redisContent(c *cli.Call) (string, error) {
 
 // refuseCollections fails if options that act on single records could tear a Redis key.
 func (s *keySource) refuseCollections(c *cli.Call, options string) error {
-	content, err := s.redisContent(c)
+	content, err := s.describeRedisContent(c)
 	if content != "" {
 		return cli.Usagef("%s, which %s would tear: select keys with the filter on hash keys, or pass --raw to act on records", content, options)
 	}
 	return err
 }
 
-// scan prepares the scan of the selection. Scripts are part of it only if there is no filter.
-func (s *keySource) scan(ctx context.Context) (*wholekey.Scan, error) {
+// newScan prepares the scan of the selection. Scripts are part of it only if there is no filter.
+func (s *keySource) newScan(ctx context.Context) (*wholekey.Scan, error) {
 	r, byName := &s.request, s.table.RedisLayout() != ""
 	o := r.Options()
 	if byName {
@@ -108,8 +108,8 @@ func (s *keySource) scan(ctx context.Context) (*wholekey.Scan, error) {
 	return scan, nil
 }
 
-// isVisible reports whether the Redis clients of a table find a key where its records are.
-func isVisible(t *clientlib.Table, k *wholekey.Key) bool {
+// isVisibleToRedis reports whether the Redis clients of a table find a key where its records are.
+func isVisibleToRedis(t *clientlib.Table, k *wholekey.Key) bool {
 	return bytes.Equal(k.HashKey, keystore.LayoutNamed(t.RedisLayout()).HashKey(k.Name))
 }
 

@@ -173,7 +173,7 @@ func rangeDelCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			req.NoValue = true
-			remove, err := rangeDeletion(c, &req)
+			remove, err := chooseRangeDeleter(c, &req)
 			if err != nil {
 				return err
 			}

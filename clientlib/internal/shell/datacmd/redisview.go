@@ -72,9 +72,9 @@ func (v *redisView) shows(r *clientlib.Record) bool {
 
 // scanKey runs a hash scan on the Redis key that its first argument names.
 func (v *redisView) scanKey(c *cli.Call, t *clientlib.Table, h *hashScan, f func([]*clientlib.Record) error) error {
-	name, asked, keys := h.hashKey, h.sortKeys(), redisKeys(c, t)
+	name, wanted, keys := h.hashKey, h.sortKeys(), asRedisTable(c, t)
 	v.selects = func(k rediskey.Record) bool {
-		return k.Kind != rediskey.Native && bytes.Equal(k.Key, name) && asked.Contains(k.Element)
+		return k.Kind != rediskey.Native && bytes.Equal(k.Key, name) && wanted.Contains(k.Element)
 	}
 	h.hashKey, h.start, h.stop = keystore.LayoutNamed(v.layout).Range(name)
 	h.startInclusive, h.stopInclusive = true, false
@@ -113,8 +113,8 @@ func changeViewOf(c *cli.Call, t *clientlib.Table, o *clientlib.ChangesOptions) 
 	return v
 }
 
-// ofChange interprets a change, and reports whether it is part of the view.
-func (v *redisView) ofChange(change *clientlib.Change) (k rediskey.Record, shown bool) {
+// parseChange interprets a change, and reports whether it is part of the view.
+func (v *redisView) parseChange(change *clientlib.Change) (k rediskey.Record, shown bool) {
 	if v.annotates {
 		k = rediskey.OfChange(v.layout, change)
 	}
@@ -175,7 +175,7 @@ func (v *redisView) describe(c *cli.Call, r *clientlib.Record, noValue bool) (te
 type keyCounter struct {
 	keys int64
 	// The records of keys with a hash tag lie between those of the key that is the tag.
-	plain, tagged countedKey
+	lastPlain, lastTagged countedKey
 }
 
 type countedKey struct {
@@ -196,9 +196,9 @@ func (n *keyCounter) takeOne(layout string, r *clientlib.Record) {
 	if k.Kind == rediskey.Native || k.Kind == rediskey.Internal {
 		return
 	}
-	last := &n.tagged
+	last := &n.lastTagged
 	if bytes.Equal(k.Key, r.HashKey) {
-		last = &n.plain
+		last = &n.lastPlain
 	}
 	if !last.seen || last.name != string(k.Key) {
 		*last = countedKey{name: string(k.Key), seen: true, needsHead: k.Kind != rediskey.String}
