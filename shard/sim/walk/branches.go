@@ -13,25 +13,26 @@ import (
 // mutation that it was proposed after. Whichever disks are rolled back, every store must hold one
 // path of that tree, and members that serve together the same.
 
-// mutationTree is that tree.
+// mutationTree holds that tree and the settings of the checks.
 type mutationTree struct {
-	checksumsAllowed   bool // the cluster version allows checksums
-	checksumsFromStart bool // it did so from the start
-	unsafeRollbacks    bool // disks are rolled back even where writes may be lost
-	mayHaveLostWrites  bool // that has happened, so only the failures in checkersDespiteLoss count
+	checksumsAllowed   bool // The cluster version allows checksums.
+	checksumsFromStart bool // It always did, so every mutation is in the tree.
+	unsafeRollbacks    bool // Disks are rolled back even where writes may be lost.
+	mayHaveLostWrites  bool // That has happened, so only checkersDespiteLoss apply.
 
-	proposals      map[string]*proposal // by batch
-	quarantines    [MaxNodes]int
-	abandonedDisks [MaxNodes]*diskImage // disks with committed writes that the fork has lost
+	proposals      map[string]*proposal // The key is the batch, which is unique.
+	quarantines    [MaxNodes]int        // It counts the quarantines of each node.
+	abandonedDisks [MaxNodes]*diskImage // These hold committed writes that the fork has lost.
 }
 
-// checkersDespiteLoss are the kinds of failure that no rollback excuses.
+// checkersDespiteLoss are the checkers whose failures no rollback excuses.
 var checkersDespiteLoss = []string{"branch", "panic", "live", "progress", "gap", "log"}
 
+// proposal is a mutation in the tree.
 type proposal struct {
 	checksum proto.HistoryChecksum
-	parent   string
-	holders  [MaxNodes]bool // the nodes that have ever had it
+	parent   string         // This is the batch of the previous decree; empty for decree 1.
+	holders  [MaxNodes]bool // These nodes have had the mutation at some time.
 }
 
 // updateClusterVersion tells a node the cluster version.
@@ -88,7 +89,7 @@ func (c *Cluster) checksumOf(batches [][]byte) proto.HistoryChecksum {
 	return proto.HistoryChecksum{}
 }
 
-// checkPath checks a mutation that a node has applied.
+// checkPath checks that a node applies a mutation directly after its parent.
 func (c *Cluster) checkPath(n *node, d proto.Decree, batch []byte) {
 	if p := c.proposals[string(batch)]; c.checksumsFromStart && p.parent != n.batchOf(d-1) {
 		c.fail("branch", "%s applies %q after %q; it was proposed after %q", n.name(), batch, n.batchOf(d-1), p.parent)
@@ -126,8 +127,8 @@ func (c *Cluster) keepAbandoned() {
 	})
 }
 
-// restoreAbandoned puts such a disk under a member of a group at rest. The group must keep its
-// history, and quarantine that replica.
+// restoreAbandoned gives a member of a settled group one of the abandonedDisks. The group must keep
+// its history, and quarantine that replica.
 func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
 	at := slices.IndexFunc(members, func(n *node) bool { return c.abandonedDisks[n.id] != nil })
 	if at < 0 || c.mayHaveLostWrites || !c.checksumsFromStart {
@@ -155,7 +156,8 @@ func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
 	n.replaceDisks(&im)
 	n.logMayMismatch = logKept
 	held, reached := im.content()
-	differs := commonPrefix(held[:reached], history) < reached // a member's tail may have brought the writes back
+	// A member's tail may have brought the writes back.
+	differs := commonPrefix(held[:reached], history) < reached
 	idle := r.IntN(2) == 0
 	for i := 0; !idle && i < reached; i++ {
 		c.primary().proposeWrite() // it waits for the member

@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// MaxNodes is the highest number of nodes.
+// MaxNodes is the maximum number of nodes in a Cluster.
 const MaxNodes = 5
 
 // meta is the endpoint of the meta group, which is one register here.
@@ -17,33 +17,41 @@ const meta = MaxNodes
 
 var gpid = proto.GPID{App: 1}
 
-// Cluster is a handful of nodes with one partition, its register, and the messages between them.
-// Nodes are numbers here and letters in scripts. Nothing happens except in a call.
+// Cluster is a few nodes with one partition, meta's register, and the messages between them. Nodes
+// are numbers here and letters in scripts. It has no goroutines or timers: time passes and messages
+// arrive only inside a call, so equal steps give an equal result.
 type Cluster struct {
-	output     strings.Builder
-	quiet      bool
-	now        int64
-	ticks      int
-	nodes      [MaxNodes]*node
-	cut        [MaxNodes + 1][MaxNodes + 1]bool // from, to: nothing arrives
-	inFlight   []envelope
-	delayed    []envelope // delayed messages, which arrive when a step releases them
+	output strings.Builder
+	quiet  bool // It suppresses the trace of events in output.
+	// now is the true virtual time in nanoseconds. Nodes see only their own drifting clocks.
+	now   int64
+	ticks int             // It counts the calls of advanceClock.
+	nodes [MaxNodes]*node // An entry is nil if that node does not exist.
+	// cut[from][to] drops every message at the time of its arrival. The last index is meta.
+	cut [MaxNodes + 1][MaxNodes + 1]bool
+	// inFlight holds the messages for the next round of delivery, except asks and lease messages.
+	inFlight []envelope
+	// delayed holds the messages that delayRules have intercepted, until a step delivers or drops
+	// them.
+	delayed    []envelope
 	delayRules []DelayRule
-	register   consensus.Config
-	sentConfig *consensus.Config // the register as it was last told
-	asks       []envelope
+	// register is the newest configuration that meta has accepted.
+	register consensus.Config
+	// sentConfig is an immutable copy of register that meta's replies share. It may be outdated.
+	sentConfig *consensus.Config
+	asks       []envelope // These requests wait for meta.
 
-	spareInFlight, spareAsks []envelope // memory for the next round
+	spareInFlight, spareAsks []envelope // These buffers are reused in the next round.
 
-	metaPaused      bool // meta answers nobody
-	asksToRefuse    int  // number of requests that meta refuses regardless of their ballot
-	realLogs        bool // nodes run package mutlog
-	discardUnneeded bool // unneeded replicas are discarded
-	noNewLearners   bool // meta proposes no learners, as during a probation
-	limitLearners   bool // meta proposes no more learners than members are lacking, as the real one does
-	lastLearner     int  // the node that it has proposed last
-	wantMembers     int
-	minMembers      int
+	metaPaused      bool // Meta handles no queued ask and proposes nothing.
+	asksToRefuse    int  // Meta refuses this many asks although their ballot is right.
+	realLogs        bool // Nodes run package mutlog beside the model of the log.
+	discardUnneeded bool // Replicas outside the group are closed or discarded.
+	noNewLearners   bool // Meta proposes no learners, as during a probation.
+	limitLearners   bool // Meta proposes only as many learners as members are missing.
+	lastLearner     int  // Meta proposed this node last under limitLearners.
+	wantMembers     int  // This is the table's replica count, including the primary.
+	minMembers      int  // A smaller group must refuse writes.
 	lastProcessID   uint64
 	ledger
 	mutationTree
@@ -55,16 +63,16 @@ type envelope struct {
 	from, to  int
 	kind      Kind
 	msg       proto.ReplMessage
-	unencoded *proto.ReplMessage // for a planted bug: m is read from here on arrival
+	unencoded *proto.ReplMessage // With a planted bug, it replaces msg on arrival.
 	lease     proto.LeaseMessage
 	ask       *consensus.Ask
-	asker     *driver.Life // the replica that sent the request; nil: none knows of it
-	processID uint64       // the process that a disk completion or an answer of meta is for
-	config    *consensus.Config
+	asker     *driver.Life      // It sent the ask; nil if no replica knows of the ask.
+	processID uint64            // A LogSynced or MetaReply is meant for this process.
+	config    *consensus.Config // In a MetaReply, ballot 0 means a refusal.
 }
 
-// nodeIDs holds the zero ID and the ID of each letter. Building one for every lease message would stall
-// the processor.
+// nodeIDs holds the zero ID and the ID of each letter. Building one for every lease message would
+// stall the processor.
 var nodeIDs = func() (all [1 + 26]proto.NodeID) {
 	for i := range all[1:] {
 		all[1+i][0] = byte('a' + i)
@@ -74,7 +82,7 @@ var nodeIDs = func() (all [1 + 26]proto.NodeID) {
 
 func nodeID(i int) proto.NodeID { return nodeIDs[max(0, i+1)] }
 
-// nodeIndex is the inverse of nodeID, -1 for none.
+// nodeIndex is the inverse of nodeID. It is negative for the zero ID.
 func nodeIndex(n proto.NodeID) int { return int(n[0]) - 'a' }
 
 func nodeName(n proto.NodeID) string {
@@ -98,7 +106,7 @@ func configText(c *consensus.Config) string {
 
 func (n *node) name() string { return string(rune('a' + n.id)) }
 
-// clock is fast or slow by up to a twelfth.
+// clock returns the node's monotonic time in nanoseconds, which drifts by up to a twelfth.
 func (n *node) clock() int64 { return n.c.now + n.c.now/12*n.clockDrift + n.clockOffset }
 
 func (c *Cluster) printf(format string, args ...any) {
@@ -107,7 +115,7 @@ func (c *Cluster) printf(format string, args ...any) {
 	}
 }
 
-// node returns a node and makes it when it is new.
+// node returns node i, and creates and starts it on first use.
 func (c *Cluster) node(i int) *node {
 	if c.nodes[i] == nil {
 		c.nodes[i] = &node{c: c, id: i, files: files{hasFiles: true}}
@@ -171,7 +179,7 @@ func (c *Cluster) deliver(e *envelope) {
 			n.handleEvent(&consensus.Event{Kind: consensus.EventLogSynced, Ballot: e.msg.Ballot, Decree: e.msg.Decree})
 		}
 	case DeathNotice:
-		if c.nodes[e.from].down { // else it takes connections again
+		if c.nodes[e.from].down { // a restarted node accepts connections again
 			c.nodes[e.to].handleDeathNotice(e.from)
 		}
 	default:
@@ -179,7 +187,7 @@ func (c *Cluster) deliver(e *envelope) {
 	}
 }
 
-// deliverLease hands a lease message on, and the answer back.
+// deliverLease delivers a lease message and sends the reply.
 func (c *Cluster) deliverLease(from, to int, m *proto.LeaseMessage) {
 	n := c.nodes[to]
 	if n.paused || n.down || c.cut[from][to] {
@@ -194,15 +202,15 @@ func (c *Cluster) deliverLease(from, to int, m *proto.LeaseMessage) {
 	}
 }
 
-// sendLease delivers a lease message at once unless a Net catches it. Most messages are lease
-// messages, so only a caught one gets an envelope.
+// sendLease delivers a lease message at once unless a DelayRule intercepts it. Most messages are
+// lease messages, so only an intercepted one gets an envelope.
 func (c *Cluster) sendLease(from, to int, kind Kind, m *proto.LeaseMessage) {
 	if c.delayRuleFor(from, to, kind) == nil || !c.intercept(&envelope{from: from, to: to, kind: kind, lease: *m}) {
 		c.deliverLease(from, to, m)
 	}
 }
 
-// advanceClock moves the clock: beacons that are due travel, and everybody ticks.
+// advanceClock adds d nanoseconds. Each running node sends its due beacons, and then ticks.
 func (c *Cluster) advanceClock(d int64) {
 	c.now += d
 	c.ticks++

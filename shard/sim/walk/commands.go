@@ -12,10 +12,10 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Scripts lead a cluster by hand. Nothing happens by itself: messages wait until they are delivered
-// or dropped, log records until they are synced, asks until meta looks at them. Only lease beacons
-// travel alone while the clock advances, unless the link is cut or a node is paused. A script that
-// begins with "cluster" replays a history that an explorer has found: its commands are the steps.
+// A script drives a cluster by hand. Nothing happens by itself: messages wait until they are
+// delivered or dropped, log records until they are synced, and asks until meta handles them. Only
+// lease beacons travel while the clock advances, unless the link is cut or a node is paused. A
+// script that begins with "cluster" replays a history of an Explorer: its commands are the steps.
 
 // Command carries out one command of a script and returns its effects as text.
 func (c *Cluster) Command(d *datadriven.TestData) (output string, err error) {
@@ -36,7 +36,7 @@ func (c *Cluster) Command(d *datadriven.TestData) (output string, err error) {
 // commandArgs are the arguments of a command.
 type commandArgs struct {
 	d     *datadriven.TestData
-	nodes []int // those without a value, which are nodes
+	nodes []int // These are the one-letter arguments without a value.
 	err   error
 }
 
@@ -69,7 +69,7 @@ func (w *commandArgs) number(key string, fallback int) int {
 	return n
 }
 
-// node is the letter of a node, -1 for any.
+// node returns the endpoint that an argument names, or -1 for any.
 func (w *commandArgs) node(key string) int {
 	switch text := w.text(key, "any"); text {
 	case "any":
@@ -116,13 +116,13 @@ func (c *Cluster) runCommand(d *datadriven.TestData) error {
 		p.Checksums, p.UnsafeRollbacks = w.text("checksums", "false") == "true", w.text("reckless", "false") == "true"
 		*c = *p.newCluster(new(Cluster))
 		c.eachNode(func(n *node) { n.c = c })
-	case "group": // group primary=a secondaries=(b,c) ballot=1 min=2: the register, and everybody told of it
+	case "group": // group primary=a secondaries=(b,c) ballot=1 min=2: sets the register, and tells all nodes
 		c.createGroup(w)
 	case "sync": // sync [a ...]: what was appended is durable
 		for _, i := range all {
 			c.node(i).sync()
 		}
-	case "deliver": // deliver [from=a] [to=b] [type=Prepare]: what waits now, and not what that brings about
+	case "deliver": // deliver [from=a] [to=b] [type=Prepare]: only the messages that wait now
 		for _, e := range c.takeMessages(w) {
 			c.deliver(&e)
 		}
@@ -146,7 +146,7 @@ func (c *Cluster) runCommand(d *datadriven.TestData) error {
 		for ; span > 0; span -= scriptTick {
 			c.advanceClock(int64(min(span, scriptTick)))
 		}
-	case "meta": // meta: looks at the asks in order
+	case "meta": // meta: handles the asks in order
 		for _, e := range c.asks {
 			verdict := "refused"
 			if e.ask.Config.Ballot == c.register.Ballot+1 {
@@ -163,7 +163,7 @@ func (c *Cluster) runCommand(d *datadriven.TestData) error {
 		for _, e := range asks {
 			c.nodes[e.from].handleEvent(&consensus.Event{Kind: consensus.EventAskRefused})
 		}
-	case "tell": // tell [a ...]: of the register
+	case "tell": // tell [a ...]: the nodes get the register
 		for _, i := range all {
 			n := c.node(i)
 			n.handleConfig(&c.register)
@@ -187,7 +187,7 @@ func (c *Cluster) runCommand(d *datadriven.TestData) error {
 
 const scriptTick = 50 * time.Millisecond
 
-// runNodeCommand carries out a command that concerns one node; it reports false for any other command.
+// runNodeCommand runs a command that concerns one node. It reports false for any other command.
 func (c *Cluster) runNodeCommand(w *commandArgs) bool {
 	n := c.node(w.nodes[0])
 	switch w.d.Cmd {
@@ -218,7 +218,7 @@ func (c *Cluster) runNodeCommand(w *commandArgs) bool {
 		if !w.d.HasArg("gc") {
 			n.log = log
 		}
-	case "read-log": // read-log a [failed]: answers what a asked its driver
+	case "read-log": // read-log a [failed]: answers the oldest log read of a
 		if !n.readLog(w.d.HasArg("failed")) {
 			c.printf("%s: nothing to read\n", strings.ToUpper(n.name()))
 		}
@@ -226,7 +226,7 @@ func (c *Cluster) runNodeCommand(w *commandArgs) bool {
 		n.sendCheckpoints(w.d.HasArg("failed"))
 	case "install": // install d [failed]
 		n.installCheckpoints(w.d.HasArg("failed"))
-	case "inject": // inject a b type=Prepare ballot=1 decree=1 committed=0 batch=x: a message out of nowhere
+	case "inject": // inject a b type=Prepare ballot=1 decree=1 committed=0 batch=x: a forged message
 		c.deliver(&envelope{from: n.id, to: w.nodes[1], kind: w.kind(), msg: proto.ReplMessage{
 			Type: proto.ReplType(w.kind()), GPID: gpid, Ballot: proto.Ballot(w.number("ballot", 0)), Decree: proto.Decree(w.number("decree", 0)),
 			Committed: proto.Decree(w.number("committed", 0)), Batch: []byte(w.text("batch", "")), Timestamp: int64(w.number("decree", 0)),
@@ -261,7 +261,7 @@ func (w *commandArgs) parseStep() (s Step, ok bool) {
 	return s, true
 }
 
-// takeMessages removes the matching messages from the mail.
+// takeMessages removes the matching messages from those in flight.
 func (c *Cluster) takeMessages(w *commandArgs) (taken []envelope) {
 	from, to, kind := w.node("from"), w.node("to"), w.kind()
 	mail := c.inFlight

@@ -12,29 +12,32 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Plan is one history: how big the group is, and what happens to it.
+// Plan describes one history completely: the size of the group, its settings and its steps.
 type Plan struct {
 	Nodes, WantMembers, MinMembers int
-	Drift                          int  // clocks run apart; 0: not
-	DeadNode                       int  // a node that does not come back if it is dead in the end and the others can do without; -1: none
-	KeepWriting                    bool // clients go on to write while the group comes to rest
-	RealLogs                       bool // nodes run package mutlog beside the model of a log
-	Checksums                      bool // the cluster version allows them from the start
-	UnsafeRollbacks                bool // disks are rolled back even where writes may be lost
-	Steps                          []Step
-	// Outage is a fault that follows the steps and never ends; Victim chooses whom it strikes, and how.
+	// Drift selects which clocks run fast or slow. With 0, all are exact.
+	Drift int
+	// DeadNode stays down after the last step if it is down then and the group can do without it. A
+	// negative value means none. An even value also sets Cluster.discardUnneeded.
+	DeadNode        int
+	KeepWriting     bool // Clients keep writing while the group settles.
+	RealLogs        bool // Nodes run package mutlog beside the model of the log.
+	Checksums       bool // The cluster version allows checksums from the start.
+	UnsafeRollbacks bool // Disks are rolled back even where writes may be lost.
+	Steps           []Step
+	// Outage is a permanent fault after the steps. Variant selects its victim and its details.
 	Outage  Outage
 	Variant int
 }
 
-// newCluster creates the cluster of a plan, in which all nodes know the first configuration. It reuses
-// the memory of old, which must not be used afterwards.
+// newCluster creates the cluster of a plan, in which all nodes know the first configuration. It
+// reuses the memory of old, which must not be used afterwards.
 func (p *Plan) newCluster(old *Cluster) *Cluster {
 	c := &Cluster{quiet: true, wantMembers: p.WantMembers, minMembers: p.MinMembers, realLogs: p.RealLogs && !bugNeedsModelLog(), discardUnneeded: p.DeadNode%2 == 0}
 	c.inFlight, c.spareInFlight, c.delayed = old.inFlight[:0], old.spareInFlight[:0], old.delayed[:0]
 	c.asks, c.spareAsks = old.asks[:0], old.spareAsks[:0]
 	c.configs, c.committed = old.configs[:0], old.committed[:0]
-	c.now = 1 // a trouble time of 0 means none
+	c.now = 1 // a lastFault of 0 means none
 	c.pendingWrites, c.refusedWrites = map[uint64][]byte{}, map[string]bool{}
 	c.mutationTree = mutationTree{checksumsAllowed: p.Checksums, checksumsFromStart: p.Checksums, unsafeRollbacks: p.UnsafeRollbacks, proposals: map[string]*proposal{}}
 	first := consensus.Config{Ballot: 1, Primary: nodeID(0)}
@@ -43,7 +46,7 @@ func (p *Plan) newCluster(old *Cluster) *Cluster {
 	}
 	for i := range p.Nodes {
 		n := old.nodes[i]
-		if n == nil || plantedbug.Is(consensus.EncodeLate) { // that bug shows how memory is used
+		if n == nil || plantedbug.Is(consensus.EncodeLate) { // that bug depends on the reuse of memory
 			n = new(node)
 		}
 		n.effects.Reset()
@@ -65,7 +68,7 @@ func (p *Plan) newCluster(old *Cluster) *Cluster {
 	return c
 }
 
-// catchPanic turns a panic, which is how the core says that an invariant is broken, into a failure.
+// catchPanic turns a panic, by which the core reports a broken invariant, into a failure.
 func (c *Cluster) catchPanic(do func()) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -75,12 +78,12 @@ func (c *Cluster) catchPanic(do func()) {
 	do()
 }
 
-// Run replays a plan and lets the cluster come to rest.
+// Run replays a plan, lets the cluster settle, and returns the first failure or nil.
 func (p *Plan) Run() *Failure {
 	return p.run(true).failure
 }
 
-// Trace replays a plan and says in words what happened.
+// Trace replays a plan and returns its events as text.
 func (p *Plan) Trace() string { return p.run(false).output.String() }
 
 func (p *Plan) run(quiet bool) *Cluster {
@@ -101,7 +104,7 @@ func (p *Plan) run(quiet bool) *Cluster {
 	return c
 }
 
-// settleTimeout is how long a group may take to come to rest when nothing hinders it any more.
+// settleTimeout is the time in which a group must settle after all faults have ended.
 const settleTimeout = 60 * time.Second
 
 // heal ends the faults of the network, of meta and of disks. wake is called for each node.
@@ -113,14 +116,14 @@ func (c *Cluster) heal(wake func(*node)) {
 		n.mountPending = true
 		wake(n)
 	})
-	for i := 0; i < len(c.delayed) && c.failure == nil; i++ { // no net adds to them now
+	for i := 0; i < len(c.delayed) && c.failure == nil; i++ { // no rule adds to them now
 		c.deliverIfRunning(&c.delayed[i])
 		c.runRounds(1)
 	}
 	c.delayed = c.delayed[:0]
 }
 
-// healAndSettle heals everything and waits until the group is as the table wants it and takes writes.
+// healAndSettle ends all faults, and waits until the group is complete and accepts writes.
 func (c *Cluster) healAndSettle(deadNode int, load bool) {
 	c.heal(func(n *node) {
 		if n.down && n.id != deadNode {
@@ -150,8 +153,8 @@ func (c *Cluster) healAndSettle(deadNode int, load bool) {
 	}
 }
 
-// canSelfHeal reports whether some member has a working replica, and there are enough nodes to replace
-// the others.
+// canSelfHeal reports whether some member has a working replica, and there are enough nodes to
+// replace the others.
 func (c *Cluster) canSelfHeal() bool {
 	nodes, memberWorks := 0, false
 	c.eachNode(func(n *node) {
@@ -165,7 +168,7 @@ func (c *Cluster) canSelfHeal() bool {
 	return memberWorks && nodes >= c.wantMembers
 }
 
-// restartFailedNodes restarts failed nodes, as an operator would; they keep their durable state.
+// restartFailedNodes restarts each node that is down or has a failed replica, as an operator would.
 func (c *Cluster) restartFailedNodes() {
 	c.lastFault = c.now
 	c.eachNode(func(n *node) {
@@ -178,19 +181,20 @@ func (c *Cluster) restartFailedNodes() {
 // Explorer draws plans.
 type Explorer struct {
 	rng *rand.Rand
-	// Seen counts the abstract states that were reached.
+	// Seen counts the visits of each abstract state. If it is nil, none are counted.
 	Seen map[uint64]int
 
-	realLogs  bool // in all histories
+	// These are the bits RealLogs, Rollbacks and Checksums of the seed.
+	realLogs  bool
 	rollbacks bool
 	checksums bool
 
-	// Memory of the previous history, for reuse.
+	// The next history reuses this memory of the previous one.
 	lastCluster *Cluster
 	steps       []Step
 }
 
-// Counterexample is a failure with the shortest history that was found for it.
+// Counterexample is a failure with a history that causes it.
 type Counterexample struct {
 	Plan    Plan
 	Failure *Failure
@@ -200,7 +204,7 @@ type Counterexample struct {
 const HistoriesPerSession = 20
 
 // Session draws the histories of one seed, and stops at the first failure. It counts the abstract
-// states that it meets in seen, and says how many nanoseconds passed in the clusters.
+// states that it reaches in seen, and returns the simulated time in nanoseconds.
 func Session(seed uint64, seen map[uint64]int) (found *Counterexample, elapsed int64) {
 	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, realLogs: seed&RealLogs != 0, rollbacks: seed&Rollbacks != 0}
 	e.checksums = seed&Checksums != 0
@@ -216,11 +220,11 @@ func Session(seed uint64, seen map[uint64]int) (found *Counterexample, elapsed i
 	return nil, elapsed
 }
 
-// clusterPool holds the clusters of finished sessions for reuse. Failed ones are left out: a panic leaves
-// a cluster in an undefined state.
+// clusterPool holds the clusters of finished sessions for reuse. Failed ones are left out: a panic
+// leaves a cluster in an undefined state.
 var clusterPool = sync.Pool{New: func() any { return new(Cluster) }}
 
-// logShare: one history in this many runs package mutlog.
+// logShare is the number of histories of which one runs package mutlog.
 const logShare = 16
 
 // RealLogs is the seed bit with which all histories run package mutlog. They take three times as
@@ -233,8 +237,8 @@ const Rollbacks = 1 << 62
 // Checksums is the bit of a seed whose histories have checksums, from the start or after an upgrade.
 const Checksums = 1 << 61
 
-// drawHistory generates a history step by step, choosing each step to fit the state that the earlier ones
-// have produced.
+// drawHistory generates and runs a history step by step, choosing each step to fit the state that
+// the earlier ones have produced.
 func (e *Explorer) drawHistory() (Plan, *Cluster) {
 	r := e.rng
 	p := Plan{WantMembers: 2 + r.IntN(3)}
@@ -263,7 +267,7 @@ func (e *Explorer) drawHistory() (Plan, *Cluster) {
 	}
 	c := p.newCluster(e.lastCluster)
 	e.lastCluster, p.Steps = c, e.steps[:0]
-	// Most histories know a few kinds of steps only.
+	// Most histories use only some of the operations.
 	var weights [Snapshot]int
 	for op := range weights {
 		weights[op] = []int{0, 0, 1, 3}[r.IntN(4)]
@@ -393,8 +397,8 @@ func (e *Explorer) countState(c *Cluster) {
 	}
 }
 
-// abstractState hashes a summary of the state: each node's role and ballot, and its progress relative to
-// the next node.
+// abstractState hashes a summary of the state: each node's role, ballot and flags, and the order of
+// its decrees.
 func (c *Cluster) abstractState() uint64 {
 	h := uint64(14695981039346656037)
 	mix := func(v uint64) { h = (h ^ v) * 1099511628211 }

@@ -10,24 +10,24 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Kind is what an envelope holds: a ReplType, or one of these.
+// Kind is the type of a message: a proto.ReplType, or one of the following constants.
 type Kind uint8
 
-// Kinds beside those of replication messages.
+// The kinds other than replication messages. Scripts use the names that String returns.
 const (
-	Ask       Kind = iota + Kind(proto.ReplAbsent) + 1 // of a member, to meta
-	MetaReply                                          // of meta: the register
+	Ask       Kind = iota + Kind(proto.ReplAbsent) + 1 // a member's request to meta
+	MetaReply                                          // the register, or a refusal
 	Beacon
 	BeaconAck
-	DeathNotice // news that a process is gone
+	DeathNotice // a peer's process has ended
 	LogSynced   // for a planted bug: a disk operation has completed
 	numKinds
 
-	NonLease = numKinds // everything but lease messages
+	NonLease = numKinds // in a DelayRule: all but lease messages
 )
 
-// DelayRule catches messages on their way: the next Left of a kind (0: any) between two endpoints (-1:
-// any). With Copy they arrive all the same, and once more later.
+// DelayRule delays the next Remaining messages of a kind (0: any) between two endpoints (-1: any).
+// With Duplicate they arrive on time, and a copy is delayed.
 type DelayRule struct {
 	From, To  int
 	Kind      Kind
@@ -35,7 +35,7 @@ type DelayRule struct {
 	Duplicate bool
 }
 
-// delayRuleFor returns the first net that takes such a message, or nil.
+// delayRuleFor returns the first rule that matches a message, or nil.
 func (c *Cluster) delayRuleFor(from, to int, kind Kind) *DelayRule {
 	lease := kind == Beacon || kind == BeaconAck
 	for i := range c.delayRules {
@@ -47,7 +47,7 @@ func (c *Cluster) delayRuleFor(from, to int, kind Kind) *DelayRule {
 	return nil
 }
 
-// intercept delays an envelope that a Net catches; it reports false if the envelope is to arrive now.
+// intercept applies the delay rules to a message, and reports whether it must not arrive now.
 func (c *Cluster) intercept(e *envelope) bool {
 	t := c.delayRuleFor(e.from, e.to, e.kind)
 	if t == nil {
@@ -58,7 +58,7 @@ func (c *Cluster) intercept(e *envelope) bool {
 	return !t.Duplicate
 }
 
-// post sends something.
+// post queues a message for delivery, unless a DelayRule intercepts it.
 func (c *Cluster) post(e *envelope) {
 	switch {
 	case c.intercept(e):
@@ -69,8 +69,8 @@ func (c *Cluster) post(e *envelope) {
 	}
 }
 
-// runFor lets time pass while everything that is not hindered goes on by itself: disks, messages,
-// meta, transfers to learners.
+// runFor lets time pass while disks, messages, meta and transfers to learners make progress, as far
+// as the faults allow.
 func (c *Cluster) runFor(d time.Duration) {
 	const tick = 100 * time.Millisecond
 	c.runRounds(3)
@@ -83,7 +83,8 @@ func (c *Cluster) runFor(d time.Duration) {
 	}
 }
 
-// runRounds delivers the messages in flight, and the ones that they cause, for a number of rounds.
+// runRounds runs up to a number of rounds. In each, the nodes do their disk work, meta handles the
+// asks, and the messages in flight arrive. It stops early when none is in flight.
 func (c *Cluster) runRounds(rounds int) {
 	for range rounds {
 		for _, n := range c.nodes {
@@ -115,7 +116,7 @@ func (c *Cluster) runRounds(rounds int) {
 	}
 }
 
-// requeueInbox queues the messages that arrived while the process was paused for the next delivery.
+// requeueInbox queues the messages that arrived during a pause for the next round.
 func (n *node) requeueInbox() {
 	if len(n.inbox) > 0 {
 		n.c.inFlight = slices.Concat(n.inbox, n.c.inFlight)
@@ -187,7 +188,7 @@ func (n *node) readLog(failed bool) bool {
 	return true
 }
 
-// sendCheckpoints offers the checkpoints that were asked for. They are copied for a while.
+// sendCheckpoints offers the requested checkpoints. Copying one holds the store for a while.
 func (n *node) sendCheckpoints(failed bool) {
 	ships := n.checkpointRequests
 	n.checkpointRequests = nil
@@ -199,8 +200,8 @@ func (n *node) sendCheckpoints(failed bool) {
 	}
 }
 
-// installCheckpoints fetches the checkpoints that the replica has asked for. A fetched one replaces the store
-// once that has no users.
+// installCheckpoints fetches the checkpoints that the replica has asked for. A fetched one replaces
+// the store once that has no users.
 func (n *node) installCheckpoints(failed bool) {
 	installs := n.installs
 	n.installs = nil
@@ -215,7 +216,7 @@ func (n *node) installCheckpoints(failed bool) {
 	}
 }
 
-// handleAsk is meta's register: compare-and-swap on the ballot, with the register as the answer.
+// handleAsk compares and swaps the register by its ballot, and replies with the register.
 func (c *Cluster) handleAsk(e *envelope) {
 	if e.ask.Config.Ballot != c.register.Ballot+1 && !plantedbug.Is(consensus.BlindRegister) {
 		c.sendConfig(e.from)
@@ -224,7 +225,8 @@ func (c *Cluster) handleAsk(e *envelope) {
 	next, ok := c.nextConfig(e)
 	if !ok || c.asksToRefuse > 0 {
 		c.asksToRefuse = max(0, c.asksToRefuse-1)
-		c.post(&envelope{from: meta, to: e.from, kind: MetaReply, processID: c.nodes[e.from].processID, config: &consensus.Config{}}) // an error
+		// The empty configuration is a refusal.
+		c.post(&envelope{from: meta, to: e.from, kind: MetaReply, processID: c.nodes[e.from].processID, config: &consensus.Config{}})
 		return
 	}
 	was := c.register
@@ -238,8 +240,8 @@ func (c *Cluster) handleAsk(e *envelope) {
 	}
 }
 
-// nextConfig returns the configuration that a request leads to. Meta starts from the current members, not
-// from those in the request.
+// nextConfig returns the configuration that a request leads to. Meta starts from the current
+// members, not from those in the request.
 func (c *Cluster) nextConfig(e *envelope) (next consensus.Config, ok bool) {
 	node, from := e.ask.Node, nodeID(e.from)
 	next = consensus.Config{Ballot: c.register.Ballot + 1, Primary: c.register.Primary, Secondaries: slices.Clone(c.register.Secondaries)}
@@ -268,8 +270,8 @@ func (c *Cluster) sendConfig(to int) {
 	c.post(&envelope{from: meta, to: to, kind: MetaReply, processID: c.nodes[to].processID, config: c.sentConfig})
 }
 
-// runMetaLeader models the meta leader: it pushes the configuration to nodes that are behind, and proposes
-// to remove failed members and to add missing ones.
+// runMetaLeader models the meta leader: it pushes the configuration to nodes that are behind, and
+// proposes to remove failed members and to add missing ones.
 func (c *Cluster) runMetaLeader() {
 	primary := nodeIndex(c.register.Primary)
 	for _, n := range c.nodes {
@@ -306,7 +308,7 @@ func (c *Cluster) runMetaLeader() {
 		return
 	}
 	for i := range c.nodes {
-		// Not always the same one.
+		// The first candidate rotates.
 		n := c.nodes[(i+c.ticks/5)%MaxNodes]
 		if n != nil && !n.down && n.id != primary && !slices.Contains(c.register.Secondaries, nodeID(n.id)) {
 			p.handleEvent(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(n.id)})

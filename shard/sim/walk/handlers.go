@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// How a node handles configurations from the register and messages from other members.
+// This file handles configurations from the register and messages from other members.
 
 // newLifecycle starts opening the replica on disk, or creating an empty one.
 func (n *node) newLifecycle() {
@@ -18,8 +18,8 @@ func (n *node) newLifecycle() {
 	n.claims.Restore(n.ballot)
 }
 
-// recoverReplica opens the replica that a start finds. Log records of a replica that was set aside are
-// dropped.
+// recoverReplica opens the replica that a starting process finds. Log records of a replica that was
+// set aside are dropped.
 func (n *node) recoverReplica() {
 	switch {
 	case n.hasFiles && n.diskFull:
@@ -36,8 +36,7 @@ func (n *node) recoverReplica() {
 	}
 }
 
-// markMissing notes that a replica is not where it should be. It counts as failed, and the log keeps what
-// it has of it.
+// markMissing marks a replica whose files are missing as failed. The log keeps its records.
 func (n *node) markMissing() {
 	n.newLifecycle()
 	n.lifecycle.End("there is no data")
@@ -59,7 +58,7 @@ func (n *node) mount() {
 		n.newLifecycle()
 		n.claims.Succeed(wanted)
 		if n.keptRecords == nil {
-			n.keptRecords = kept // what was saved meanwhile
+			n.keptRecords = kept // these were saved while the disk was missing
 		}
 		n.lifecycle.Turn(driver.Recover)
 		if n.keptRecords != nil {
@@ -99,14 +98,14 @@ func (n *node) handleConfig(to *consensus.Config) {
 	}
 }
 
-// adopt acts on what is assigned.
+// adopt passes the assigned configuration to a serving replica.
 func (n *node) adopt() {
 	if n.lifecycle != nil && n.isServing() {
 		n.claims.Adopt(n.lifecycle, n)
 	}
 }
 
-// Step has the replica take an event.
+// Step passes an event from the driver to the replica.
 func (n *node) Step(ev *consensus.Event) { n.handleEvent(ev) }
 
 // WriteRecord starts writing a ballot, and holds the store meanwhile.
@@ -115,7 +114,7 @@ func (n *node) WriteRecord(b proto.Ballot) {
 	n.pendingBallot, n.pendingLineage = b, n.claims.Lineage(n.replica, n.lineage)
 }
 
-// completeBallotWrite ends the writing of a ballot and its lineage, if one is under way.
+// completeBallotWrite persists the pending ballot and its lineage, if there is one.
 func (n *node) completeBallotWrite() {
 	if n.pendingBallot > 0 {
 		followed := n.followedBallot()
@@ -124,10 +123,10 @@ func (n *node) completeBallotWrite() {
 	}
 }
 
-// followedBallot is the last ballot that the disk knows the replica to have taken part in.
+// followedBallot returns the last ballot in which the replica took part, according to its disk.
 func (f *files) followedBallot() proto.Ballot { return cmp.Or(f.lineage.Followed, f.ballot) }
 
-// raiseBallotToLog raises the record's ballot to that of the log.
+// raiseBallotToLog raises the persisted ballot to the highest one in the log.
 func (n *node) raiseBallotToLog() {
 	if b := n.durableBallot(); b > n.ballot {
 		n.ballot, n.lineage.Followed = b, 0
@@ -154,7 +153,7 @@ func (n *node) completeMetadataWrites() {
 	}
 }
 
-// receive takes a message of another member.
+// receive handles a replication message.
 func (n *node) receive(e *envelope) {
 	if n.down || n.paused {
 		return
@@ -174,14 +173,14 @@ func (n *node) receive(e *envelope) {
 			n.send(&consensus.Send{To: nodeID(e.from), Message: answer})
 		}
 	case !n.lifecycle.Open(): // the sender repeats it
-	case (e.msg.Type == proto.ReplPrepare || e.msg.Type == proto.ReplLearnData) && !n.logHasRoom(e.msg.Batch): // so here
+	case (e.msg.Type == proto.ReplPrepare || e.msg.Type == proto.ReplLearnData) && !n.logHasRoom(e.msg.Batch): // likewise
 	default:
 		n.handleEvent(&consensus.Event{Kind: consensus.EventMessage, Node: nodeID(e.from), Message: &e.msg})
 	}
 }
 
-// handleInvite creates a replica for a primary that invites this node to learn. It keeps the invitation
-// until the replica is open.
+// handleInvite creates a replica for a primary that invites this node to learn. It keeps the
+// invitation until the replica is open.
 func (n *node) handleInvite(e *envelope) {
 	if n.hasFailed() && !n.claims.MayRecreate(n.replica, nodeID(e.from), e.msg.Ballot) {
 		n.send(&consensus.Send{To: nodeID(e.from), Message: proto.ReplMessage{Type: proto.ReplAbsent, GPID: gpid, Ballot: e.msg.Ballot}})
@@ -201,9 +200,9 @@ func (n *node) handleInvite(e *envelope) {
 	}
 }
 
-// askForTransfer hands the lead to another member when the node is named as the primary of a partition
-// that it cannot serve. A replica that is opened later may be serving when that is granted; its
-// successor has confirmed it then, and waits for its leases.
+// askForTransfer asks meta to make another member primary, when this node is the primary in the
+// register but cannot serve. A replica that is opened later may be serving when the ask is granted;
+// its successor has then confirmed it, and waits for its leases.
 func (n *node) askForTransfer() {
 	for _, m := range n.c.register.Secondaries {
 		if ask, ok := driver.Transfer(nodeID(n.id), n.c.register, m); ok && n.c.nodes[nodeIndex(m)].isServing() {

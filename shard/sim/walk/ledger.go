@@ -12,28 +12,40 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// ledger holds the ground truth that the nodes are checked against, and the first violation.
+// ledger holds the ground truth that the nodes are checked against, and the first violation. Unless
+// writes may have been lost, the store of every replica that is not offBranch is a prefix of
+// committed, and readFloor does not exceed len(committed).
 type ledger struct {
-	committed       [][]byte          // the first mutation that any node committed under each decree
-	readFloor       int               // every read from now on shows at least so many decrees: they were acknowledged, or read
-	lastFault       int64             // when something was last done to the cluster, and not to one node
-	pendingWrites   map[uint64][]byte // writes that wait for their answer; nil if they are not tracked
-	refusedWrites   map[string]bool   // writes that were definitely refused
-	configs         []registeredConfig
-	lastToken       uint64            // of clients' writes
-	lastAckedToken  uint64            // the newest of them that was acknowledged
-	fork            *proto.Resumption // where the history forked, if it did; its end was dropped there
-	abandonedBranch [][]byte          // the history before that
-	resumedBranch   [][]byte          // all that the primary held then
+	// committed[i] is the first batch that any node committed under decree i+1. Only a fork
+	// shortens it.
+	committed [][]byte
+	// readFloor is the highest decree that was acknowledged or read. Later reads must include it.
+	readFloor int
+	// lastFault is the time of the latest fault that is not tied to one node, or 0 without one.
+	lastFault int64
+	// pendingWrites maps the token of each unanswered write to its batch. If it is nil, answers are
+	// not checked.
+	pendingWrites map[uint64][]byte
+	refusedWrites map[string]bool // These batches were definitely refused, and must never commit.
+	// configs lists all values of the register in order. It is nil in a script that drives each
+	// event by hand, which turns most checks off.
+	configs        []registeredConfig
+	lastToken      uint64 // Tokens number the writes of clients from 1.
+	lastAckedToken uint64 // This is the highest acknowledged token.
+	// fork is the point at which a rolled-back group resumed without an intact member, or nil. At
+	// that moment, committed was abandonedBranch and the new primary held resumedBranch.
+	fork            *proto.Resumption
+	abandonedBranch [][]byte
+	resumedBranch   [][]byte
 	failure         *Failure
 }
 
-// registeredConfig is a configuration of the register, and which replica of which node asked for it.
+// registeredConfig is a configuration that the register has accepted, with its origin.
 type registeredConfig struct {
 	consensus.Config
 	askerNode int
-	asker     *driver.Life // nil: none that knows it
-	servedBy  *driver.Life // the replica that has served under it
+	asker     *driver.Life // It sent the ask; nil if no replica knows of the ask.
+	servedBy  *driver.Life // At most one replica may be primary under the ballot; nil: none yet.
 }
 
 // Failure is a violated invariant.
@@ -52,8 +64,8 @@ func (c *Cluster) fail(checker, format string, args ...any) {
 	}
 }
 
-// checkCommit compares what a node has committed, or found committed in its log, with the one
-// history.
+// checkCommit compares a batch that a node has committed, or found committed in its log, with the
+// ledger. The first commit of a decree extends the ledger.
 func (c *Cluster) checkCommit(n *node, d proto.Decree, batch []byte) {
 	c.checkPath(n, d, batch)
 	switch at := int(d) - 1; {
@@ -73,7 +85,7 @@ func (c *Cluster) checkCommit(n *node, d proto.Decree, batch []byte) {
 	}
 }
 
-// noteAcknowledged takes the tokens of a mutation whose clients hear now that it is committed.
+// noteAcknowledged records that the clients of a mutation are told of its commit.
 func (c *Cluster) noteAcknowledged(n *node, m *consensus.Mutation) {
 	if c.pendingWrites == nil || n.offBranch && !c.mayHaveLostWrites {
 		return
@@ -90,7 +102,7 @@ func (c *Cluster) noteAcknowledged(n *node, m *consensus.Mutation) {
 	}
 }
 
-// noteRejected takes a refusal: with any error but a time-out the write has no effect and never will.
+// noteRejected records a refusal. After any error but a timeout, the write must never commit.
 func (c *Cluster) noteRejected(r *consensus.Reject) {
 	if c.pendingWrites == nil {
 		return
@@ -109,9 +121,9 @@ func (c *Cluster) noteRejected(r *consensus.Reject) {
 	}
 }
 
-// checkAcknowledgement checks the promise of an acknowledgement: no primary of a lower ballot will ever replace the
-// mutation, whatever happens to this node. So the ballot must be on its disk, unless the mutation
-// is already flushed to the store.
+// checkAcknowledgement checks the promise of an acknowledgement: no primary of a lower ballot will
+// ever replace the mutation, even if this node crashes. So the ballot must be on its disk, unless
+// the mutation is already flushed to the store.
 func (c *Cluster) checkAcknowledgement(n *node, m *proto.ReplMessage) {
 	if c.configs == nil || m.Type != proto.ReplPrepareAck && m.Type != proto.ReplLearnAck || int(m.Decree) <= n.flushed {
 		return
@@ -121,7 +133,7 @@ func (c *Cluster) checkAcknowledgement(n *node, m *proto.ReplMessage) {
 	}
 }
 
-// checkBallotPersisted checks that a ballot that a replica knows is on its disk, or on the way there.
+// checkBallotPersisted checks that a replica's ballot is on its disk or is being written.
 func (c *Cluster) checkBallotPersisted(n *node) {
 	if c.configs == nil || n.replica == nil {
 		return
@@ -131,9 +143,9 @@ func (c *Cluster) checkBallotPersisted(n *node) {
 	}
 }
 
-// checkAsk checks a request to meta: no take-over before the primary's leases have ended, no hand-over
-// with writes in flight, and no promotion of a learner that a restart could take back to a lower
-// ballot.
+// checkAsk checks a request to meta: no take-over before the primary's leases have ended, no
+// hand-over with writes in flight, and no promotion of a learner that a restart could take back to
+// a lower ballot.
 func (c *Cluster) checkAsk(n *node, a *consensus.Ask) {
 	if c.configs == nil || a.Config.Ballot <= n.replica.Ballot() {
 		return
@@ -160,8 +172,8 @@ func (c *Cluster) checkAsk(n *node, a *consensus.Ask) {
 	}
 }
 
-// checkAccusation checks that no replica asks to remove a healthy node. A request is judged when it is first
-// made, not when it is repeated.
+// checkAccusation checks that no replica asks to remove a healthy node. A request is checked when
+// it is first made, not when it is repeated.
 func (c *Cluster) checkAccusation(n *node, a *consensus.Ask) {
 	repeated := n.lastAsk.Type == a.Type && n.lastAsk.Node == a.Node && n.lastAsk.Config.Ballot == a.Config.Ballot
 	n.lastAsk = *a
@@ -171,7 +183,7 @@ func (c *Cluster) checkAccusation(n *node, a *consensus.Ask) {
 		return
 	case a.Type == proto.CTRemove:
 		if c.lastFault != 0 || c.nodes[nodeIndex(blamed)].lastFault != 0 {
-			return // it was slow once, or to be removed, which may be remembered for long
+			return // a primary may long remember that a node was slow or was to be removed
 		}
 	case a.Type == proto.CTUpgradeToPrimary && a.Node == nodeID(n.id):
 		blamed = n.replica.Primary()
@@ -208,17 +220,17 @@ func (c *Cluster) checkPrimary(n *node) {
 	}
 }
 
-// setRegister makes a configuration the newest one.
+// setRegister stores a new configuration, and checks that its members have all commits.
 func (c *Cluster) setRegister(to consensus.Config, by int, asker *driver.Life) {
 	c.register = to
 	c.configs = append(c.configs, registeredConfig{Config: to, askerNode: by, asker: asker})
 	c.checkMembers()
 }
 
-// checkNotReplaced checks a node that answers reads against the register. Normally a replaced primary
-// answers none, because its leases have ended before a take-over is requested. The exception: the
-// requesting replica closes or dies, and its successor on that node, unaware of the request,
-// confirms the old primary.
+// checkNotReplaced checks a node that answers reads against the register. Normally a replaced
+// primary answers none, because its leases have ended before a take-over is requested. The
+// exception: the requesting replica closes or dies, and its successor on that node, unaware of the
+// request, confirms the old primary.
 func (c *Cluster) checkNotReplaced(n *node, under proto.Ballot) {
 	for _, a := range c.configs {
 		if a.Ballot > under && a.Primary != nodeID(n.id) {
@@ -230,8 +242,8 @@ func (c *Cluster) checkNotReplaced(n *node, under proto.Ballot) {
 	}
 }
 
-// checkMembers checks the condition that lets any member become primary: every committed mutation is on
-// its disk.
+// checkMembers checks the condition that lets any member become primary: every committed mutation
+// is on its disk.
 func (c *Cluster) checkMembers() {
 	if c.configs == nil || c.mayHaveLostWrites || c.register.Primary.IsZero() {
 		return
@@ -242,7 +254,7 @@ func (c *Cluster) checkMembers() {
 	}
 }
 
-// checkMember compares what a restart of a node would find with the history.
+// checkMember checks that a restart of a node would find every committed mutation.
 func (c *Cluster) checkMember(m proto.NodeID) {
 	n := c.nodes[nodeIndex(m)]
 	if n == nil || n.rolledBack || n.hasFailed() || n.unmounted != nil || len(n.installs) > 0 || n.lifecycle != nil && n.lifecycle.Replaces() {
@@ -261,8 +273,8 @@ func (c *Cluster) checkMember(m proto.NodeID) {
 	}
 }
 
-// checkReads lets every node that may read do so, and compares what it shows with what was acknowledged
-// and read before.
+// checkReads reads on every node that may answer, and checks the result against readFloor, the
+// ballots and the leases.
 func (c *Cluster) checkReads() {
 	for _, n := range c.nodes {
 		if n == nil || !n.isServing() || !n.answersReads() {
@@ -313,8 +325,9 @@ func (n *node) answersReads() bool {
 	return n.couldRead
 }
 
-// checkLogReleased checks that the log has been told to forget a replica that will never flush again.
-// Otherwise its records would hold their segments, and the log would fill up for all partitions.
+// checkLogReleased checks that the log has been told to forget a replica that will never flush
+// again. Otherwise its records would hold their segments, and the log would fill up for all
+// partitions.
 func (c *Cluster) checkLogReleased(n *node, what string) {
 	if c.configs != nil && len(n.liveRecords()) > 0 {
 		c.fail("task", "the replica of %s has %s, and the log still holds records for it", n.name(), what)

@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// append gives the log a record.
+// append adds a record to the pending ones.
 func (n *node) append(m *consensus.Mutation) {
 	n.pending = append(n.pending, *m)
 	if n.wal != nil {
@@ -17,7 +17,7 @@ func (n *node) append(m *consensus.Mutation) {
 	}
 }
 
-// forgetLog has the log forget the replica, with the next write.
+// forgetLog makes the next write drop the replica's records from the log.
 func (n *node) forgetLog() {
 	n.pending = append(n.pending, consensus.Mutation{})
 	if n.wal != nil {
@@ -26,7 +26,7 @@ func (n *node) forgetLog() {
 	}
 }
 
-// liveRecords returns the replica's records in the log: none after a Forget.
+// liveRecords returns the durable records that the store lacks, or none if a Forget is pending.
 func (n *node) liveRecords() []consensus.Mutation {
 	if slices.ContainsFunc(n.pending, func(m consensus.Mutation) bool { return m.Decree == 0 }) {
 		return []consensus.Mutation{}
@@ -68,7 +68,7 @@ func (n *node) startWrite() {
 	}
 }
 
-// completeWrite ends the write under way. What was appended meanwhile may have replaced some of it.
+// completeWrite ends the write in flight. Records appended since may have replaced part of it.
 func (n *node) completeWrite() {
 	if n.recordsInWrite == 0 {
 		return
@@ -129,7 +129,7 @@ func (n *node) flush() {
 	if !n.isServing() || len(n.installs) > 0 {
 		return
 	}
-	n.raiseBallotToLog() // by now its record has the ballots, too
+	n.raiseBallotToLog() // the flushed records leave the log, and their ballot must not
 	n.flushed = len(n.applied)
 	n.noteFlushed()
 }
@@ -143,7 +143,7 @@ func (n *node) noteFlushed() {
 	n.handleEvent(&consensus.Event{Kind: consensus.EventFlushed, Decree: proto.Decree(n.flushed)})
 }
 
-// durableBallot is the ballot that a restart would not forget.
+// durableBallot returns the highest ballot that a restart would find.
 func (n *node) durableBallot() proto.Ballot {
 	b := n.ballot
 	for i := range n.log {

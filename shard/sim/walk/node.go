@@ -9,104 +9,132 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// node is a machine with its disks, and the process on it.
+// node is a machine with its disks and its current process. A crash keeps log and the flushed part
+// of files, resets replicaState, and may persist any prefix of pending. A node is never both down
+// and paused. Times are values of Cluster.now.
 type node struct {
-	c                *Cluster
-	id               int
-	leases           *consensus.Leases
-	effects          consensus.Effects     // of its newest step
-	beacons          []consensus.LeaseSend // memory for the next ones
-	down             bool
-	paused           bool
-	pausedAt         int64      // when it was paused
-	inbox            []envelope // what came since
-	clockOffset      int64      // of its clock
-	clockDrift       int64      // of its clock, in twelfths
-	processID        uint64
-	restartedAt      int64 // when it was started again
-	restarted        bool  // this is not its first process
-	checksumsEnabled bool  // it knows that the cluster version allows checksums
-	closedReplica    bool  // this process has closed a replica
-	gotFalseDeath    bool  // this process was wrongly told that a node had died
-	lastFault        int64 // time of the last fault
+	c        *Cluster
+	id       int
+	leases   *consensus.Leases
+	effects  consensus.Effects     // These are the effects of the latest event.
+	beacons  []consensus.LeaseSend // sendBeacons reuses this buffer.
+	down     bool
+	paused   bool
+	pausedAt int64
+	inbox    []envelope // These messages arrived during the pause.
+	// The node's clock is ahead by clockOffset nanoseconds, and by clockDrift (-1, 0 or 1) twelfths
+	// of the true time.
+	clockOffset      int64
+	clockDrift       int64
+	processID        uint64 // It is unique in the cluster, and 0 before the first start.
+	restartedAt      int64
+	restarted        bool  // The current process is not the first one.
+	checksumsEnabled bool  // The node knows that the cluster version allows checksums.
+	closedReplica    bool  // The current process has closed a replica.
+	gotFalseDeath    bool  // The current process was wrongly told that a node had died.
+	lastFault        int64 // This is the time of the node's latest fault, or 0 without one.
 
-	files                                 // of its replica
-	unmounted        *files               // on a disk that is missing; nil: none is
-	mountPending     bool                 // the missing disk is coming back
-	wal              *wal                 // nil in most histories
-	log              []consensus.Mutation // as on disk, in order of decree
-	pending          []consensus.Mutation // appended, on its way to the disk; decree 0: what came before is forgotten
-	recordsInWrite   int                  // so many of them belong to the write under way
-	writeRounds      uint64               // rounds that it has taken
-	discardedReplica bool                 // it has discarded a replica before
-	logMayMismatch   bool                 // it did so while the disk of an older one was missing, which the log may not match
-	storeGeneration  int                  // counts the replacements of the store
-	scriptTimestamp  int64                // of scripts' writes
-	formerPromises   consensus.Promises   // of the replica that the process had before
+	files
+	// unmounted holds the files of a replica whose disk is missing. It is nil if no disk is.
+	unmounted    *files
+	mountPending bool // The missing disk returns as soon as possible.
+	wal          *wal // It is nil unless Cluster.realLogs is set.
+	// log is the model of the durable log, in order of decree.
+	log []consensus.Mutation
+	// pending holds the appended records that are not durable yet. A record with decree 0 stands
+	// for a Forget, which drops all earlier records.
+	pending []consensus.Mutation
+	// While the node is up, recordsInWrite is the length of the prefix of pending that is being
+	// written, or 0.
+	recordsInWrite   int
+	writeRounds      uint64 // It counts the rounds since that write began.
+	discardedReplica bool   // The node has removed a replica's files at some time.
+	// logMayMismatch is set if the log may belong to another replica than the store, because a disk
+	// was missing or restored alone. A failure to open the replica is then no violation.
+	logMayMismatch  bool
+	storeGeneration int   // It counts the replacements of the store.
+	scriptTimestamp int64 // This is the timestamp of a script's latest write.
+	// formerPromises passes the promises of a closed replica to its successor in the same process.
+	formerPromises consensus.Promises
 
-	logStalled, ballotStalled   bool // these disk operations never complete
-	diskFull                    bool // it has no room
-	failNextStep                bool // the next step of a task fails
-	sendsToFail, installsToFail int  // so many checkpoints cannot be made, or fetched
-	stepPending                 bool // the driver has asked for the next step of the task
+	logStalled, ballotStalled   bool // These writes do not complete while the flag is set.
+	diskFull                    bool
+	failNextStep                bool // The next step of a driver task fails.
+	sendsToFail, installsToFail int  // This many checkpoint transfers fail at either end.
+	stepPending                 bool // The driver waits for the next step of its task.
 
-	lastSnapshot   *diskImage           // the newest snapshot of its disks
-	savedUndecided []consensus.Mutation // for an operator, outside the replica's directory
+	lastSnapshot *diskImage // RollBack restores this image, unless it is nil.
+	// savedUndecided holds the mutations that were saved for an operator. They outlive the replica.
+	savedUndecided []consensus.Mutation
 
 	replicaState
-	leaseStanding uint64
+	leaseStanding uint64 // This is the result of Leases.Standing at the latest tick.
 }
 
-// files are the contents of a replica's directory.
+// files are the contents of a replica's directory. The zero value means that there is none.
 type files struct {
-	hasFiles    bool
-	ballot      proto.Ballot
-	applied     [][]byte // the store, by decree from 1; what is not flushed goes with the process
-	flushed     int
-	keptRecords []consensus.Mutation // beside the store
+	hasFiles bool
+	ballot   proto.Ballot // This is the persisted ballot; the log may have a higher one.
+	// applied is the store: applied[i] is the batch of decree i+1. Only the first flushed batches
+	// survive a crash, and flushed never exceeds len(applied).
+	applied [][]byte
+	flushed int
+	// keptRecords are the log records that a closed or salvaged replica has saved beside its store.
+	// They are nil once they are back in the log.
+	keptRecords []consensus.Mutation
 	lineage     proto.Lineage
 
-	rolledBack bool // they may lack what was acknowledged, and the replica has not made up for it
-	offBranch  bool // the history forked, and the replica has not joined the new branch
+	// rolledBack is set from a rollback until the replica is trusted again. Meanwhile the files may
+	// lack acknowledged writes.
+	rolledBack bool
+	offBranch  bool // The history has forked, and the replica has not joined the new branch.
 }
 
-// replicaState is a process's volatile state of its replica.
+// replicaState is the volatile state of a node's replica. It is reset when the process or the
+// replica ends.
 type replicaState struct {
-	lifecycle           *driver.Life // nil: there is none
-	claims              driver.Claims
-	replica             *consensus.Replica // nil when its store is not open
-	lastStepAt          int64              // time of its newest step
-	wasPrimary          bool               // it was primary when that step began
-	appliedAtRoundStart int                // decrees that were applied when it last did its work
-	couldRead           bool               // as it was when the reads began that end now
-	heardBallot         proto.Ballot       // in messages
-	lastAsk             consensus.Ask      // its last request to meta
+	lifecycle *driver.Life // It is nil if the process has no replica.
+	claims    driver.Claims
+	replica   *consensus.Replica // It is nil until the store is open.
+	// lastStepAt is the node's clock at the latest event, and wasPrimary the role before that
+	// event.
+	lastStepAt int64
+	wasPrimary bool
+	// appliedAtRoundStart and couldRead are outdated values of len(applied) and of MayRead. Only
+	// planted bugs use them.
+	appliedAtRoundStart int
+	couldRead           bool
+	heardBallot         proto.Ballot  // This is the highest ballot in any received message.
+	lastAsk             consensus.Ask // It lets checkAccusation recognize a repeated ask.
 
-	pendingBallot       proto.Ballot         // on its way to the disk
-	pendingLineage      proto.Lineage        // with it
-	pendingUndecided    []consensus.Mutation // on their way to the disk
-	quarantineOnClose   bool                 // its directory is to be kept when it has closed
-	discardedBeforeFork bool                 // its discard was ordered before the history forked
-	deferredConfig      consensus.Config     // a configuration that arrived while it was closing
-	deferredInvite      *envelope            // an invitation that waits until it is open
-	toReappend          []consensus.Mutation // records to append to the log again
-	storeCopy           [][]byte             // the store, on another disk
-	checkpoint          [][]byte             // of another node
+	// pendingBallot and pendingLineage are being written to the disk, unless the ballot is 0.
+	pendingBallot       proto.Ballot
+	pendingLineage      proto.Lineage
+	pendingUndecided    []consensus.Mutation // These are being written to savedUndecided.
+	quarantineOnClose   bool                 // The directory of a discarded replica is kept.
+	discardedBeforeFork bool                 // The discard was ordered before any fork.
+	deferredConfig      consensus.Config     // It arrived while the replica was closing.
+	deferredInvite      *envelope            // It waits for the replica, and survives its end.
+	toReappend          []consensus.Mutation // These kept records are not in the log yet.
+	storeCopy           [][]byte             // A move has copied this store to another disk.
+	checkpoint          [][]byte             // This fetched checkpoint will replace the store.
 	uses                []storeUse
-	unneededSince       int64 // since when no configuration names it
-	scanning            bool  // a client's scanner is open on the store, which does not count as a use
-	triedPlaceCopy      bool  // the move under way has tried to put the copy in place
+	unneededSince       int64 // This is a Cluster.now, or 0 while the replica is needed.
+	scanning            bool  // A client's scanner is open, which does not count as a use.
+	triedPlaceCopy      bool  // The current move has tried to put storeCopy in place.
 
-	// What meta has been told.
+	// Meta knows only these reports, not the state of the replica.
 	reportedFailure  bool
 	reportedLearners int
 
-	pinned [MaxNodes]bool // learners for which the log is pinned
+	pinned [MaxNodes]bool // The log is pinned for these learners.
 
+	// The replica has requested these operations, and the node has not executed them yet. The
+	// installs wait until Cluster.ticks reaches installTick.
 	logReads           []consensus.ReadLog
 	checkpointRequests []proto.NodeID
 	installs           []consensus.Install
-	installTick        int // the beat in which the newest has arrived
+	installTick        int
 }
 
 // isServing reports whether the replica is in service.
@@ -136,7 +164,7 @@ func (n *node) start() {
 	case n.wal == nil:
 		n.formatWAL()
 	case !n.down:
-		n.crashWAL(0) // it is ended to start again
+		n.crashWAL(0) // a restart of a running node is a crash
 	}
 	n.down, n.paused, n.leaseStanding, n.gotFalseDeath, n.closedReplica = false, false, 0, false, false
 	n.replicaState, n.formerPromises = replicaState{}, consensus.Promises{}
@@ -149,7 +177,7 @@ func (n *node) handleEvent(ev *consensus.Event) {
 		return
 	}
 	ev.Now, n.lastStepAt, n.wasPrimary = n.clock(), n.clock(), n.replica.Role() == consensus.Primary
-	if !n.effects.None() { // most steps bring nothing about
+	if !n.effects.None() { // most events have no effects
 		n.effects.Reset()
 	}
 	n.replica.Step(ev, &n.effects)
@@ -253,7 +281,7 @@ func (n *node) send(s *consensus.Send) {
 	if m.msg.HasChecksum && !c.checksumsAllowed {
 		c.fail("version", "%s sends a checksum, which an old release cannot parse", n.name())
 	}
-	switch named := m.msg.Secondaries; { // the replica will change them; those of the register stay
+	switch named := m.msg.Secondaries; { // the replica reuses its slice; the register does not
 	case len(named) == 0:
 	case slices.Equal(named, c.register.Secondaries):
 		m.msg.Secondaries = c.register.Secondaries
@@ -301,8 +329,8 @@ func (n *node) applyLearningEffects(e *consensus.Effects) {
 	}
 }
 
-// handleDeathNotice tells a node that the process of another one is gone. It asks all others for a sign of
-// life.
+// handleDeathNotice tells a node that the process of a peer has ended. The node then sends beacons
+// to find out which peers are alive.
 func (n *node) handleDeathNotice(peer int) {
 	if n.down || n.paused || peer == n.id {
 		return
@@ -339,8 +367,8 @@ func (n *node) tick() {
 	}
 }
 
-// closeIfUnneeded closes a replica that no configuration has named for a while, in the histories that discard
-// such replicas; see discard.
+// closeIfUnneeded closes a replica that has been unneeded for a grace period, if
+// Cluster.discardUnneeded is set.
 func (n *node) closeIfUnneeded() {
 	switch {
 	case !n.c.discardUnneeded || !n.isServing() || !n.claims.Unneeded(n.lifecycle, n.replica):

@@ -11,7 +11,7 @@ import (
 // pass all other checks, so these demand progress while the fault lasts.
 type Outage uint8
 
-// The outages. All but the first strike a group that is at rest.
+// The outages. All after StayDown strike a settled group.
 const (
 	NoOutage       Outage = iota
 	StayDown              // nodes that are down or paused after the last step stay so
@@ -35,10 +35,10 @@ var outageNames = [numOutages]string{
 // String names the outage in reports.
 func (o Outage) String() string { return outageNames[o] }
 
-// outageShare: one history in this many has an outage.
+// outageShare is the number of histories of which one has an outage.
 const outageShare = 3
 
-// finish ends a history: the group must come to rest, and make progress under the plan's outage.
+// finish ends a history: the group must settle, and make progress under the plan's outage.
 func (c *Cluster) finish(p *Plan) {
 	if p.Outage == StayDown {
 		c.stayDown()
@@ -75,7 +75,7 @@ func (c *Cluster) finish(p *Plan) {
 
 func (c *Cluster) primary() *node { return c.nodes[nodeIndex(c.register.Primary)] }
 
-// isSettled reports whether the group is at rest and no replica waits for meta.
+// isSettled reports whether the group is complete and stable, and no member waits for meta.
 func (c *Cluster) isSettled() bool {
 	asking := false
 	c.eachNode(func(n *node) {
@@ -94,7 +94,7 @@ func (c *Cluster) countRunning() (count int) {
 	return count
 }
 
-// expect lets time pass until done holds, and fails with the description what after limit.
+// expect lets time pass until done holds. After limit, it fails and names the goal.
 func (c *Cluster) expect(goal string, limit time.Duration, done func() bool) {
 	for from := c.now; c.failure == nil && !done(); c.checkReads() {
 		if c.now-from > int64(limit) {
@@ -109,7 +109,8 @@ func (c *Cluster) expectWrite(goal string, limit time.Duration) {
 	c.expect(goal, limit, c.writeUntilAcknowledged())
 }
 
-// writeUntilAcknowledged returns a condition that makes a write each time, until one of its writes is acknowledged.
+// writeUntilAcknowledged returns a condition for expect that proposes a write on each call, until
+// one of its writes is acknowledged.
 func (c *Cluster) writeUntilAcknowledged() func() bool {
 	first := c.lastToken
 	return func() bool {
@@ -121,7 +122,7 @@ func (c *Cluster) writeUntilAcknowledged() func() bool {
 	}
 }
 
-// proposeNextLearner proposes the next node in turn as a learner, unless enough learn already.
+// proposeNextLearner proposes the next node in turn as a learner, unless there are enough.
 func (c *Cluster) proposeNextLearner(primary *node) {
 	if 1+len(c.register.Secondaries)+primary.reportedLearners >= c.wantMembers {
 		return
@@ -161,8 +162,8 @@ func (c *Cluster) stayDown() {
 // most once in SlowPer.
 var slowMemberTimeout = timing.SlowPer + 2*timing.Slow
 
-// hangSecondary demands writes without a secondary whose log hangs, if enough members remain.
-// Reads must go on in any case, also after a hand-over to that secondary.
+// hangSecondary stalls the log of a secondary, and demands writes without it if enough members
+// remain. Reads must go on in any case, also after a hand-over to that secondary.
 func (c *Cluster) hangSecondary(s *node, handOver bool) {
 	p := c.primary()
 	s.logStalled = true
@@ -176,7 +177,8 @@ func (c *Cluster) hangSecondary(s *node, handOver bool) {
 	}
 }
 
-// slowDownSecondary demands that a slow secondary never costs the group its right to write.
+// slowDownSecondary delays each write of a secondary's log. The group must keep enough members to
+// write.
 func (c *Cluster) slowDownSecondary(s *node) {
 	for range 2 * timing.Slow / time.Second {
 		s.logStalled = true

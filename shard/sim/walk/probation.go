@@ -8,7 +8,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// runProbation plays meta's proposals for a server with a bad network, in a group that is at rest.
+// runProbation makes meta's proposals for a server with a bad network, in a settled group.
 func (c *Cluster) runProbation(s *node, variant int) {
 	c.expect("rest before a probation", settleTimeout, func() bool { return c.whyUnsettled(c.wantMembers) == "" })
 	if c.failure != nil || !c.isSettled() || !slices.Contains(c.register.Secondaries, nodeID(s.id)) ||
@@ -49,8 +49,8 @@ func (c *Cluster) runProbation(s *node, variant int) {
 	}
 }
 
-// swapPrimary has meta make a secondary the primary, and the primary a secondary, without an ask. Only
-// the new primary is told at once.
+// swapPrimary has meta make a secondary the primary, and the primary a secondary, without an ask.
+// Only the new primary is told at once.
 func (c *Cluster) swapPrimary(s *node) {
 	swap := consensus.Ask{Type: proto.CTUpgradeToPrimary, Node: nodeID(s.id)}
 	if next, ok := c.nextConfig(&envelope{from: nodeIndex(c.register.Primary), ask: &swap}); ok && s.isServing() && s.replica.Ballot() == c.register.Ballot {

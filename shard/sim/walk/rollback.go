@@ -17,7 +17,8 @@ type diskImage struct {
 	log []consensus.Mutation
 }
 
-// snapshot copies what a crash would leave, or returns nil where the model cannot.
+// snapshot copies the state that a crash would leave. It returns nil if the node has no replica, a
+// real log, a missing disk, or a log that may not match its store.
 func (n *node) snapshot() *diskImage {
 	if !n.hasFiles || n.wal != nil || n.unmounted != nil || n.logMayMismatch {
 		return nil
@@ -27,10 +28,11 @@ func (n *node) snapshot() *diskImage {
 	return im
 }
 
-// content is what a restart finds: all mutations, and how many of them are known to be committed.
+// content returns the batches that a restart finds, and how many are known to be committed.
 func (im *diskImage) content() (all [][]byte, committed int) {
 	log := slices.DeleteFunc(slices.Clone(im.log), func(m consensus.Mutation) bool { return int(m.Decree) <= im.flushed })
-	tail, _, _ := driver.Join(proto.Decree(im.flushed), im.keptRecords, log) // a hole fails when it is opened
+	// A hole in the log is reported when the replica is opened.
+	tail, _, _ := driver.Join(proto.Decree(im.flushed), im.keptRecords, log)
 	all = slices.Clone(im.applied)
 	for i := range tail {
 		all = append(all, tail[i].Batch)
@@ -38,7 +40,7 @@ func (im *diskImage) content() (all [][]byte, committed int) {
 	return all, im.flushed + driver.Decided(tail)
 }
 
-// mutations returns all that the node's replica directory and these log records hold.
+// mutations returns the batches in the node's replica directory and in these log records.
 func (n *node) mutations(log []consensus.Mutation) [][]byte {
 	all, _ := (&diskImage{files{applied: n.applied[:n.flushed], flushed: n.flushed, keptRecords: n.keptRecords}, log}).content()
 	return all
@@ -59,7 +61,8 @@ func (n *node) loseLog() {
 	}
 }
 
-// rollBack replaces the disks of a node that is down. That takes longer than any message travels.
+// rollBack replaces the disks of a node that is down. That takes so long that its messages in
+// flight are lost.
 func (n *node) rollBack(im *diskImage) {
 	if !n.down || im == nil || n.snapshot() == nil {
 		return
@@ -80,8 +83,8 @@ func (n *node) replaceDisks(im *diskImage) {
 	c.eachNode(func(m *node) { m.inbox = slices.DeleteFunc(m.inbox, concerns) })
 }
 
-// ledgerCanFollow reports whether the ledger can follow a rollback to an image: it knows of one fork at
-// most, and none of the losses that the comment of package consensus lists.
+// ledgerCanFollow reports whether the ledger stays valid after a rollback to an image. It models
+// one fork at most, and none of the losses that the comment of package consensus lists.
 func (n *node) ledgerCanFollow(im *diskImage) bool {
 	c, now := n.c, n.snapshot()
 	if c.fork != nil || c.wantMembers == 1 {
@@ -107,8 +110,8 @@ func (n *node) ledgerCanFollow(im *diskImage) bool {
 	return ok
 }
 
-// checkRoleChange checks a replica whose role has changed. A primary that was rolled back may only go on
-// without acknowledged writes when none of its members is intact: then the history forks.
+// checkRoleChange checks a replica whose role has changed. A primary that was rolled back may only
+// go on without acknowledged writes when none of its members is intact: then the history forks.
 func (c *Cluster) checkRoleChange(n *node) {
 	role := n.replica.Role()
 	if n.offBranch && role != consensus.Inactive && n.replica.Ballot() >= c.fork.Ballot {
@@ -160,13 +163,14 @@ func (c *Cluster) checkRoleChange(n *node) {
 	})
 }
 
-// holdsLostWrites compares contents too: a store that returns with its disk may find records of the
-// new branch in the log.
+// holdsLostWrites reports whether a node has applied writes of the abandoned branch. It compares
+// contents too: a store that returns with its disk may find records of the new branch in the log.
 func (c *Cluster) holdsLostWrites(n *node) bool {
 	return n.offBranch && (c.checksumsFromStart || proto.Decree(len(n.applied)) > c.fork.Decree) && max(commonPrefix(n.applied, c.committed), commonPrefix(n.applied, c.resumedBranch)) < len(n.applied)
 }
 
-// checkLearnRequest checks that a restart would not mistake what a replica asks for for lost writes.
+// checkLearnRequest checks that a restart would not mistake the mutations that a learner requests
+// for lost writes.
 func (c *Cluster) checkLearnRequest(n *node, m *proto.ReplMessage) {
 	if c.configs == nil || m.Type != proto.ReplLearnRequest || n.durableBallot() > n.ballot {
 		return
@@ -176,7 +180,7 @@ func (c *Cluster) checkLearnRequest(n *node, m *proto.ReplMessage) {
 	}
 }
 
-// checkQuarantine checks that no replica is quarantined without cause.
+// checkQuarantine counts a quarantine, and checks that it has a cause.
 func (c *Cluster) checkQuarantine(n *node, reason string) {
 	c.quarantines[n.id]++
 	c.printf("%s: quarantine: %s\n", n.name(), reason)
@@ -185,8 +189,8 @@ func (c *Cluster) checkQuarantine(n *node, reason string) {
 	}
 }
 
-// checkSetAside checks a directory that leaves its place: lost writes must be kept, whole. A replica that
-// has failed for another reason is not intact.
+// checkSetAside checks a directory that is about to be removed or quarantined: its lost writes must
+// be kept completely. A replica that has failed for another reason is exempt.
 func (c *Cluster) checkSetAside(n *node, quarantined bool) {
 	switch {
 	case quarantined && n.flushed+len(n.keptRecords) < len(n.applied):
@@ -199,7 +203,7 @@ func (c *Cluster) checkSetAside(n *node, quarantined bool) {
 	}
 }
 
-// restoreMembers rolls back all members of a group at rest but one, or fewer, during a full outage or
+// restoreMembers rolls back some members of a settled group, but never all, during a full outage or
 // while the others run. All are back within a lease, so nothing may be lost.
 func (c *Cluster) restoreMembers(seed int) {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
@@ -237,7 +241,8 @@ func (c *Cluster) restoreMembers(seed int) {
 	for _, n := range down {
 		n.kill(r.IntN(2))
 	}
-	c.inFlight = slices.DeleteFunc(c.inFlight, func(e envelope) bool { return e.kind == DeathNotice }) // power is lost
+	// After a power loss, no peer sees a connection close.
+	c.inFlight = slices.DeleteFunc(c.inFlight, func(e envelope) bool { return e.kind == DeathNotice })
 	for _, n := range restored {
 		if r.IntN(4) == 0 {
 			n.loseLog()
@@ -266,7 +271,7 @@ var rollbackSituations = []func(*Explorer, *Cluster) []Step{
 	(*Explorer).rollbackInOutage, (*Explorer).replacedTail,
 }
 
-// takeSnapshots are taken of some nodes, and the group goes on.
+// takeSnapshots takes snapshots of some nodes, and lets the group write on.
 func (e *Explorer) takeSnapshots(c *Cluster) []Step {
 	return []Step{
 		{Op: Snapshot, A: e.drawNode(c)}, {Op: Snapshot, A: e.drawNode(c)}, {Op: Propose, A: -1, N: e.between(1, 3)},
@@ -274,7 +279,7 @@ func (e *Explorer) takeSnapshots(c *Cluster) []Step {
 	}
 }
 
-// drawRollback rolls a node back in one of the two ways.
+// drawRollback draws a step that restores a node's snapshot or loses its log.
 func (e *Explorer) drawRollback(n int) Step {
 	if e.rng.IntN(4) == 0 {
 		return Step{Op: LoseLog, A: n}
@@ -282,7 +287,8 @@ func (e *Explorer) drawRollback(n int) Step {
 	return Step{Op: RollBack, A: n}
 }
 
-// restartFromSnapshot is a node that restarts from its snapshot at once. Its primary may die soon after.
+// restartFromSnapshot is a node that restarts from its snapshot at once. Its primary may die soon
+// after.
 func (e *Explorer) restartFromSnapshot(c *Cluster) []Step {
 	n := e.drawNode(c)
 	steps := []Step{{Op: Kill, A: n}, e.drawRollback(n), {Op: Start, A: n}, {Op: RunFor, N: e.between(0, 700)}}
@@ -319,7 +325,7 @@ func (e *Explorer) rollbackInOutage(c *Cluster) []Step {
 	return steps
 }
 
-// replacedTail is a snapshot of a primary with a write that reached nobody and was then replaced.
+// replacedTail is a snapshot of a primary with a write that reached no member and was replaced.
 func (e *Explorer) replacedTail(c *Cluster) []Step {
 	p := nodeIndex(c.register.Primary)
 	steps := []Step{{Op: Delay, A: p, B: -1, Kind: Kind(proto.ReplPrepare), N: 1000}, {Op: Propose, A: p, N: 1}, {Op: RunFor, N: 100},

@@ -15,7 +15,7 @@ var situations = []func(*Explorer, *Cluster) []Step{
 
 func (e *Explorer) between(lo, hi int) int { return lo + e.rng.IntN(hi-lo+1) }
 
-// waitForFailover lets time pass for the others to act, usually more than a grace period.
+// waitForFailover lets time pass for the other nodes to act, usually more than a grace period.
 func (e *Explorer) waitForFailover() Step { return Step{Op: RunFor, N: e.between(1800, 4500)} }
 
 // primaryStops pauses or kills the primary, so that the others replace it.
@@ -31,7 +31,7 @@ func (e *Explorer) primaryStops(c *Cluster) []Step {
 	}
 }
 
-// onlyLeasesArrive is a node that hears nothing but lease messages, from one other or from all.
+// onlyLeasesArrive is a node that gets only lease messages, from one peer or from all.
 func (e *Explorer) onlyLeasesArrive(c *Cluster) []Step {
 	from := -1
 	if e.rng.IntN(3) == 0 {
@@ -46,7 +46,7 @@ func (e *Explorer) partialWrite(c *Cluster) []Step {
 	return []Step{{Op: Delay, A: p, B: e.drawNode(c), Kind: Kind(proto.ReplPrepare), N: 1000}, {Op: Propose, A: p, N: n}, {Op: RunFor}}
 }
 
-// lateWrite is a write that reaches nobody for now.
+// lateWrite is a write whose prepares are all delayed.
 func (e *Explorer) lateWrite(c *Cluster) []Step {
 	p, n := nodeIndex(c.register.Primary), e.between(1, 3)
 	return []Step{{Op: Delay, A: p, B: -1, Kind: Kind(proto.ReplPrepare), N: 1000}, {Op: Propose, A: p, N: n}, {Op: RunFor}}
@@ -69,7 +69,7 @@ func (e *Explorer) quickRestart(c *Cluster) []Step {
 	return []Step{{Op: Kill, A: n, N: e.rng.IntN(3)}, {Op: Start + Op(e.rng.IntN(2)), A: n}, {Op: RunFor, N: e.between(0, 900)}}
 }
 
-// slowBallot is a node that learns of a new ballot and takes long to write it down.
+// slowBallot is a node that learns of a new ballot and takes long to persist it.
 func (e *Explorer) slowBallot(c *Cluster) []Step {
 	return append([]Step{{Op: StallBallot, A: e.drawNode(c)}}, e.primaryStops(c)...)
 }
@@ -83,7 +83,7 @@ func (e *Explorer) lateLease(c *Cluster) []Step {
 	}
 }
 
-// lateConfig is a change of the register of which the primary does not hear.
+// lateConfig is a change of the register that does not reach the primary.
 func (e *Explorer) lateConfig(c *Cluster) []Step {
 	p := nodeIndex(c.register.Primary)
 	return []Step{{Op: Delay, A: meta, B: p, Kind: MetaReply, N: 1000}, {Op: Remove, A: p, B: e.drawNode(c)}, {Op: RunFor, N: e.between(0, 900)}}
@@ -93,8 +93,8 @@ func (e *Explorer) lateConfig(c *Cluster) []Step {
 // its old primary again. That primary does not hear of its successor.
 func (e *Explorer) forgottenAsk(c *Cluster) []Step { return e.forgottenAskOf(c, e.drawSecondary(c)) }
 
-// forgottenAskOnSlowDisk is forgottenAsk for a member with a slow disk, which has stored nothing before its last
-// restart.
+// forgottenAskOnSlowDisk is forgottenAsk for a member with a slow disk, which has stored nothing
+// before its last restart.
 func (e *Explorer) forgottenAskOnSlowDisk(c *Cluster) []Step {
 	s := e.drawSecondary(c)
 	steps := append([]Step{{Op: StallBallot, A: s}, {Op: RunFor, N: e.between(100, 500)}}, e.forgottenAskOf(c, s)...)
@@ -184,8 +184,8 @@ func (e *Explorer) moveToOtherNode(c *Cluster) []Step {
 	return append(steps, Step{Op: HandOver, A: p, B: to}, Step{Op: RunFor, N: e.between(0, 600)}, Step{Op: Remove, A: to, B: p}, Step{Op: RunFor, N: e.between(0, 300)})
 }
 
-// failedReplacement is a write that should replace a mutation that only one member has, and fails on that
-// member.
+// failedReplacement is a write that should replace a mutation that only one member has, and fails
+// on that member.
 func (e *Explorer) failedReplacement(c *Cluster) []Step {
 	p, next, s := nodeIndex(c.register.Primary), e.drawNode(c), e.drawSecondary(c)
 	if len(c.register.Secondaries) > 1 { // the first one will take over
@@ -219,8 +219,8 @@ func (e *Explorer) lateCheckpoint(c *Cluster) []Step {
 	}
 }
 
-// primaryAwaitsPredecessor is a primary that waits for its predecessor, which gets no messages but keeps its leases.
-// A third node takes over meanwhile.
+// primaryAwaitsPredecessor is a primary that waits for its predecessor, which gets no messages but
+// keeps its leases. A third node takes over meanwhile.
 func (e *Explorer) primaryAwaitsPredecessor(c *Cluster) []Step {
 	p, s := nodeIndex(c.register.Primary), e.drawSecondary(c)
 	last := []Step{{Op: FailLog, A: s}, {Op: Pause, A: s}, {Op: Cut, A: s, B: e.drawNode(c)}, e.drawStep(c, HandOver)}[e.rng.IntN(4)]
@@ -254,8 +254,8 @@ func (e *Explorer) moveToOtherDisk(c *Cluster) []Step {
 	}
 }
 
-// droppedTable is a table that a node believes dropped and that is then recalled, perhaps after the node
-// has restarted.
+// droppedTable is a table that a node believes dropped and that is then recalled, perhaps after the
+// node has restarted.
 func (e *Explorer) droppedTable(c *Cluster) []Step {
 	p, s := nodeIndex(c.register.Primary), e.drawNode(c)
 	steps := []Step{{Op: Propose, A: p, N: e.between(1, 3)}, {Op: RunFor}, {Op: Close, A: s}, {Op: RunFor, N: 100 * e.rng.IntN(2)}}
@@ -290,8 +290,8 @@ func (e *Explorer) slowLogForget(c *Cluster) []Step {
 	}
 }
 
-// twoPrimariesInvite is a learner that loses its disk while a deposed primary, unaware of that, invites it
-// too.
+// twoPrimariesInvite is a learner that loses its disk while a deposed primary, unaware of that,
+// invites it too.
 func (e *Explorer) twoPrimariesInvite(c *Cluster) []Step {
 	p, s, l := nodeIndex(c.register.Primary), e.drawSecondary(c), e.drawNode(c)
 	return []Step{
@@ -301,8 +301,9 @@ func (e *Explorer) twoPrimariesInvite(c *Cluster) []Step {
 	}
 }
 
-// messagesForPredecessor is a replica that is recreated after a restart and receives messages for its predecessor:
-// first, as a learner, mutations that its primary later lost; then messages for a member.
+// messagesForPredecessor is a replica that is recreated after a restart and receives messages for
+// its predecessor: first, as a learner, mutations that its primary later lost; then messages for a
+// member.
 func (e *Explorer) messagesForPredecessor(c *Cluster) []Step {
 	p, l := nodeIndex(c.register.Primary), e.drawSecondary(c)
 	prepare, invite := Kind(proto.ReplPrepare), Kind(proto.ReplLearnInvite)
@@ -329,8 +330,8 @@ func (e *Explorer) missingOrFullDisk(c *Cluster) []Step {
 	return append(steps, Step{Op: Unmount, A: s}, Step{Op: Start, A: s}, Step{Op: RunFor, N: e.between(0, 3000)}, Step{Op: Mount, A: s})
 }
 
-// discardedLearner is a learner that restarts and is discarded as unneeded while its acknowledgement is in
-// flight.
+// discardedLearner is a learner that restarts and is discarded as unneeded while its
+// acknowledgement is in flight.
 func (e *Explorer) discardedLearner(c *Cluster) []Step {
 	p, l := nodeIndex(c.register.Primary), e.drawNode(c)
 	for i, n := range c.nodes {
@@ -345,7 +346,7 @@ func (e *Explorer) discardedLearner(c *Cluster) []Step {
 	}
 }
 
-// drawSecondary is a secondary of the register, if it has one.
+// drawSecondary draws a secondary of the register, or any node if there is none.
 func (e *Explorer) drawSecondary(c *Cluster) int {
 	if k := len(c.register.Secondaries); k > 0 {
 		return nodeIndex(c.register.Secondaries[e.rng.IntN(k)])
@@ -353,7 +354,8 @@ func (e *Explorer) drawSecondary(c *Cluster) int {
 	return e.drawNode(c)
 }
 
-// isolatedPrimary is a primary that loses all others at once, by connections that end and are refused.
+// isolatedPrimary is a primary whose connections to all secondaries end at once and are then
+// refused, so that it considers them dead.
 func (e *Explorer) isolatedPrimary(c *Cluster) []Step {
 	p := nodeIndex(c.register.Primary)
 	var cuts, news []Step
@@ -364,7 +366,7 @@ func (e *Explorer) isolatedPrimary(c *Cluster) []Step {
 	return append(append(cuts, news...), Step{Op: RunFor, N: e.between(0, 3000)}, Step{Op: Heal})
 }
 
-// deliverSomeDelayed lets a few late messages arrive.
+// deliverSomeDelayed delivers a few delayed messages.
 func (e *Explorer) deliverSomeDelayed(c *Cluster) []Step {
 	var steps []Step
 	for range e.between(1, 4) {

@@ -12,50 +12,50 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Op is something that happens to a cluster.
+// Op is the operation of a Step: a fault, a repair, a client's or meta's action, or a wait.
 type Op uint8
 
-// The operations. A and B are nodes, N is a number.
+// The operations. A, B and N are the fields of the Step. opNames has their names in scripts.
 const (
-	RunFor         Op = iota // N milliseconds pass, and whatever is not hindered goes on
+	RunFor         Op = iota // N milliseconds pass; disks, messages and meta make progress
 	Propose                  // a client writes N mutations at A
-	Kill                     // the process of A dies; N of the records that wait for the disk are on it
+	Kill                     // the process of A dies; N of its pending records reach the disk
 	Start                    // A starts again
 	Reboot                   // A reboots, which resets its clock
-	Pause                    // the process of A stands still
-	Resume                   //
-	Cut                      // nothing passes from A to B
-	Heal                     // everything passes
-	Delay                    // the next N messages of a kind from A to B will be late
-	Duplicate                // they will arrive, and once more later
-	DeliverDelayed           // late message number N arrives
-	DropDelayed              // late messages will never arrive
+	Pause                    // the process of A is paused
+	Resume                   // it resumes
+	Cut                      // messages from A to B are dropped
+	Heal                     // all cuts end
+	Delay                    // the next N messages of a kind from A to B are delayed
+	Duplicate                // they arrive, and a copy of each is delayed
+	DeliverDelayed           // delayed message number N arrives
+	DropDelayed              // all delayed messages are lost
 	StallLog                 // the log writes of A do not complete
 	StallBallot              // the ballot writes of A do not complete
-	HealDisks                //
-	HandOver                 // meta proposes to A that B be primary; if B is A, meta itself exchanges it with the primary
+	HealDisks                // the disks of A are no longer stalled or full
+	HandOver                 // meta proposes to A that B be primary; if B is A, meta appoints A
 	Remove                   // meta proposes to A to remove B
 	FailLog                  // a write of A's log fails
-	Flush                    // A's store is durable, and the log forgets what the store has
-	PauseMeta                // meta answers nobody
+	Flush                    // A's store becomes durable, and the log drops the flushed records
+	PauseMeta                // meta stops answering
 	ResumeMeta               // meta answers again
 	RefuseAsk                // meta refuses the next ask
 	FalseDeath               // A believes that the process of B is gone
 	Invite                   // meta proposes to A that B learn, although the group is complete
-	StopDelaying             // messages are caught no more; what was caught stays late
-	Close                    // A hears that the table was dropped
-	UseStore                 // somebody uses the store of A for N times 100 ms
+	StopDelaying             // the delay rules end; delayed messages stay delayed
+	Close                    // A learns that the table was dropped
+	UseStore                 // a reader holds the store of A for N ticks
 	Move                     // A's replica is to move to another disk, if it is a secondary
 	Salvage                  // the log records of A's failed replica are saved
 	FillDisk                 // the disk of A is full
-	FailTaskStep             // the next thing that A does to a store fails
+	FailTaskStep             // the next step of a driver task on A fails
 	Unmount                  // A, which is down, lacks the disk of its replica from now on
 	Mount                    // the disk is back
 	Discard                  // meta has A discard its replica if that is unneeded
 	Snapshot                 // the disks of A are copied, as a crash would leave them
 	RollBack                 // A, which is down, gets that copy back
 	LoseLog                  // A, which is down, loses its log
-	Finalize                 // the cluster version allows checksums from now on, and A hears of it
+	Finalize                 // the cluster version allows checksums from now on, and A learns that
 	numOps
 )
 
@@ -67,7 +67,7 @@ var opNames = [numOps]string{
 }
 
 // Step is an operation with all its arguments, so equal steps give an equal history. A is -1 for
-// the current primary.
+// the current primary, except in Delay and Duplicate, where -1 in A or B matches any endpoint.
 type Step struct {
 	Op   Op
 	A, B int
@@ -75,7 +75,7 @@ type Step struct {
 	N    int
 }
 
-// String is the step as a command of a script.
+// String formats the step as a command of a script.
 func (s Step) String() string {
 	name := func(i int) string {
 		if i < 0 {
@@ -133,8 +133,8 @@ func formatScript(steps []Step) string {
 	return b.String()
 }
 
-// Do makes one step. What makes no sense in the present state does nothing, so that any part of a
-// history can be left out.
+// Do executes one step. A step that does not apply in the current state does nothing, so that
+// Shrink can remove any part of a history.
 func (c *Cluster) Do(s Step) {
 	if s.Op == RunFor {
 		c.runFor(time.Duration(s.N) * time.Millisecond)
@@ -268,8 +268,8 @@ func (n *node) kill(records int) {
 	})
 }
 
-// restart restarts a node. A table with one replica relies on no node restarting twice within a lease,
-// see Replica.lead.
+// restart starts a new process. Replica.lead assumes that the node of a table with one replica does
+// not restart twice within a lease, so such a restart waits.
 func (n *node) restart() {
 	if c := n.c; c.wantMembers == 1 && c.now < n.restartedAt+int64(timing.Lease)*6/5 {
 		c.runFor(timing.Lease * 6 / 5)
@@ -284,8 +284,7 @@ func (n *node) pause() {
 	}
 }
 
-// resume lets the process go on. Its beacons come first, so that its leases know that it stood
-// still.
+// resume ends a pause. The beacons come first, so that the leases detect the pause.
 func (n *node) resume() {
 	if n.paused {
 		n.paused = false
@@ -297,7 +296,7 @@ func (n *node) resume() {
 	}
 }
 
-// applyLifecycleOp applies an operation that package driver decides about.
+// applyLifecycleOp applies an operation on the disk or the lifecycle of a replica.
 func (n *node) applyLifecycleOp(s Step) {
 	switch s.Op {
 	case Close:
@@ -328,7 +327,7 @@ func (n *node) applyLifecycleOp(s Step) {
 	}
 }
 
-// deliverDelayed lets a late message arrive. The network may be cut by now, and the process another one.
+// deliverDelayed delivers a delayed message. By now the link may be cut, or the receiver restarted.
 func (c *Cluster) deliverDelayed(i int) {
 	if len(c.delayed) == 0 {
 		return

@@ -14,8 +14,8 @@ import (
 // Package driver controls the lifecycle of a replica, here as on servers. This file implements its
 // steps.
 
-// Do does the steps of a task at once where a script leads the cluster by hand. In a history each
-// takes a round of work, so that something may happen between any two.
+// Do executes the steps of a task at once in a scripted cluster. In a history each takes a round of
+// work, so that a fault may occur between any two.
 func (n *node) Do(s driver.Step) {
 	n.stepPending = true
 	if n.isScripted() {
@@ -25,7 +25,7 @@ func (n *node) Do(s driver.Step) {
 
 func (n *node) isScripted() bool { return n.c.configs == nil }
 
-// runTaskStep carries out a step, or comes back to it in the next round.
+// runTaskStep executes a step, or leaves it pending for the next round.
 func (n *node) runTaskStep(s driver.Step) {
 	switch {
 	case s == driver.Nothing:
@@ -124,7 +124,7 @@ func (n *node) Serve(after driver.Task) {
 	n.receiveDeferredInvite()
 }
 
-// Gone ends a replica.
+// Gone resets the state of a replica that has ended, and reopens or removes it if required.
 func (n *node) Gone(after driver.Task) {
 	switch {
 	case (after == driver.SetAside || after == driver.Quarantine) && n.hasFiles:
@@ -157,7 +157,7 @@ func (n *node) removeFiles() {
 	}
 }
 
-// receiveDeferredInvite takes an invitation that had to wait.
+// receiveDeferredInvite handles an invitation that had to wait for the replica.
 func (n *node) receiveDeferredInvite() {
 	if e := n.deferredInvite; e != nil {
 		n.deferredInvite = nil
@@ -208,7 +208,7 @@ func (n *node) open(log []consensus.Mutation, recovered bool) {
 		n.c.fail("hole", "%s: %v", n.name(), err)
 		return
 	}
-	n.raiseBallotToLog() // its record knows that now, whatever becomes of the log
+	n.raiseBallotToLog() // the ballot must survive a Forget of the log
 	n.claims.Restore(n.ballot)
 	r := consensus.Restored{Promises: n.formerPromises, Ballot: n.ballot, Lineage: n.lineage, Durable: proto.Decree(n.flushed)}
 	if plantedbug.Is(consensus.ForgetBallot) {
@@ -252,8 +252,8 @@ func (n *node) open(log []consensus.Mutation, recovered bool) {
 	n.stepPending = true
 }
 
-// unflushedRecords returns the log records that the store, which may be on a missing disk, lacks after a
-// restart.
+// unflushedRecords returns the log records that the store, which may be on a missing disk, lacks
+// after a restart.
 func (n *node) unflushedRecords(log []consensus.Mutation) []consensus.Mutation {
 	return append([]consensus.Mutation{}, log[n.countFlushed(log):]...)
 }
@@ -271,7 +271,7 @@ func (n *node) countFlushed(log []consensus.Mutation) int {
 	return at
 }
 
-// reappendKept appends the saved records to the log, as far as it has room.
+// reappendKept appends the kept records to the log, as far as it has room.
 func (n *node) reappendKept() error {
 	for ; len(n.toReappend) > 0; n.toReappend = n.toReappend[1:] {
 		if n.wal != nil {
@@ -284,7 +284,7 @@ func (n *node) reappendKept() error {
 	return nil
 }
 
-// swapStore puts the checkpoint in the place of the store.
+// swapStore replaces the store with the checkpoint.
 func (n *node) swapStore() {
 	n.storeGeneration++
 	n.applied, n.flushed = n.checkpoint, len(n.checkpoint)
@@ -292,7 +292,7 @@ func (n *node) swapStore() {
 	if len(n.unflushedRecords(n.log)) > 0 {
 		n.c.fail("task", "after a crash %s would replay records of its old store onto the checkpoint", n.name())
 	}
-	if n.lifecycle.State() == driver.Closing { // what it had prepared went with the old store
+	if n.lifecycle.State() == driver.Closing { // its prepared mutations belong to the old store
 		d := proto.Decree(n.flushed)
 		n.replica = consensus.NewReplica(gpid, nodeID(n.id), consensus.Limits{}, consensus.Restored{
 			Promises: n.replica.Promises(), Ballot: n.ballot, Lineage: n.replica.Lineage(), Durable: d, Committed: d,
@@ -319,8 +319,8 @@ func (n *node) beginMove() {
 	}
 }
 
-// placeCopy replaces the store with its copy, if the log has the records that the copy lacks. Otherwise
-// the replica stays where it is.
+// placeCopy replaces the store with its copy, if the log has the records that the copy lacks.
+// Otherwise the replica stays where it is.
 func (n *node) placeCopy() {
 	n.triedPlaceCopy = true
 	log := n.log
@@ -341,8 +341,8 @@ func (n *node) placeCopy() {
 
 // storeUse is a reader or copier that holds the store for a while.
 type storeUse struct {
-	endTick    int // beat
-	generation int // the one that was there
+	endTick    int // The use ends when Cluster.ticks reaches this value.
+	generation int // node.storeGeneration must keep this value until then.
 }
 
 // beginUse begins a use of the store, if that is allowed.
@@ -352,7 +352,7 @@ func (n *node) beginUse(beats int) {
 	}
 }
 
-// endExpiredUses ends the uses that are over.
+// endExpiredUses ends the uses whose time is over, and checks that they kept their store.
 func (n *node) endExpiredUses() {
 	for i := 0; i < len(n.uses); {
 		u := n.uses[i]

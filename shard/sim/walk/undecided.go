@@ -8,7 +8,7 @@ import (
 )
 
 // finishUndecided ends the write that Effects.SaveUndecided has started. It fails on a full disk,
-// and in every third beat.
+// and in every third tick.
 func (n *node) finishUndecided() {
 	tail, failed := n.pendingUndecided, n.diskFull || n.c.ticks%3 == 0
 	n.pendingUndecided = nil
@@ -32,7 +32,8 @@ func (c *Cluster) checkSaved(n *node) {
 	if !n.offBranch {
 		return
 	}
-	own := n.mutations(n.liveRecords()) // the log forgets a replica that failed, or whose disk was missing
+	// The log forgets a replica that failed, or whose disk was missing.
+	own := n.mutations(n.liveRecords())
 	kept := int(c.fork.Decree)
 	if c.checksumsFromStart {
 		kept = commonPrefix(c.resumedBranch, c.abandonedBranch)

@@ -21,28 +21,30 @@ import (
 type wal struct {
 	disk  *disk.Mem
 	log   *mutlog.Log
-	write *mutlog.Write
-	// failedRecords holds the records of a failed write. Until the next successful write, a recovery may
-	// find them or the records that they were to replace; afterwards neither.
+	write *mutlog.Write // It is nil if no write is in flight.
+	// failedRecords holds the records of a failed write. Until the next successful write, a
+	// recovery may find them or the records that they were to replace; afterwards neither.
 	failedRecords []consensus.Mutation
-	// mayHaveOrphans: since the log was opened a store was put away, whose flushed records the model has
-	// given up and the log may still have.
+	// mayHaveOrphans is set if a store was removed since the last crash. The model has dropped its
+	// flushed records, and the log may still have them.
 	mayHaveOrphans bool
-	// spoiled is why the log does not continue an older store that has returned. That replica fails.
+	// spoiled is the reason why the log does not continue an older store that has returned, or
+	// empty. That replica fails.
 	spoiled string
-	// neighbourDecree is the last decree of another partition, whose records make segments come and go.
+	// neighbourDecree is the last decree of a second partition, whose records make the log rotate
+	// its segments. That partition writes again when Cluster.ticks reaches neighbourTick.
 	neighbourDecree proto.Decree
-	neighbourTick   int // the beat in which it writes again
+	neighbourTick   int
 }
 
 var neighbour = proto.GPID{App: 2}
 
-// A segment has room for few records, so that a history sees many of them come and go.
+// A segment has room for few records, so that a history creates and deletes many segments.
 var walOptions = mutlog.Options{
 	SegmentSize: 2 << 10, TotalSize: 1 << 20, MaxRecord: 200, MaxPending: 1 << 10, MaxPartitions: 2, IndexStride: 256, Recycle: 1,
 }
 
-// bugNeedsModelLog reports whether the planted bug is one of the model's log.
+// bugNeedsModelLog reports whether the planted bug exists only in the model of the log.
 func bugNeedsModelLog() bool {
 	return plantedbug.Is(consensus.KeepReplaced)
 }
@@ -53,7 +55,7 @@ func (n *node) formatWAL() {
 	n.openWAL()
 }
 
-// openWAL opens the log and returns what it finds.
+// openWAL opens the log and returns the records that it recovers.
 func (n *node) openWAL() (found []consensus.Mutation) {
 	o, w := walOptions, n.wal
 	o.Flushed = func(g proto.GPID) proto.Decree {
@@ -86,8 +88,8 @@ func (n *node) openWAL() (found []consensus.Mutation) {
 	return found
 }
 
-// logHasRoom reports whether the log accepts another record now. Drivers check that before they pass on a
-// prepare.
+// logHasRoom reports whether the log accepts another record now. Drivers check that before they
+// pass on a prepare.
 func (n *node) logHasRoom(batch []byte) bool {
 	return n.wal == nil || n.wal.log.Check(gpid, len(batch)) == nil
 }
@@ -99,7 +101,7 @@ func (n *node) appendToWAL(m *consensus.Mutation) {
 	}
 }
 
-// startWrite starts a write of all that waits, unless one is under way.
+// startWrite runs the log's chores and starts the next write, unless one is in flight.
 func (w *wal) startWrite() error {
 	for c := w.log.NextChore(); c != nil; c = w.log.NextChore() {
 		if err := errors.Join(c.Do(), w.log.CompleteChore(c)); err != nil {
@@ -112,8 +114,8 @@ func (w *wal) startWrite() error {
 	return nil
 }
 
-// startWALWrite starts writing the pending records, or a record of the neighbouring partition if there
-// are none.
+// startWALWrite starts writing the pending records, or a record of the neighbouring partition if
+// there are none.
 func (n *node) startWALWrite() {
 	var err error
 	switch {
@@ -130,7 +132,8 @@ func (n *node) startWALWrite() {
 	}
 }
 
-// dropFailedWrite makes another write, after which the records of a failed one can no longer be found.
+// dropFailedWrite updates the model for a successful write after a failed one: neither the failed
+// records nor those that they were to replace can be recovered any more.
 func (n *node) dropFailedWrite() {
 	if len(n.wal.failedRecords) == 0 {
 		return
@@ -143,7 +146,7 @@ func (n *node) dropFailedWrite() {
 	n.wal.failedRecords = nil
 }
 
-// completeWrite ends the write under way.
+// completeWrite ends the write in flight, and returns the partition's new durable position.
 func (w *wal) completeWrite() (moved mutlog.Durable, err error) {
 	if w.write == nil {
 		return moved, nil
@@ -175,11 +178,11 @@ func (w *wal) writeNeighbour() error {
 	return err
 }
 
-// flushNeighbour is the end of a flush of the neighbour's store.
+// flushNeighbour lets the log drop the records of the neighbouring partition.
 func (w *wal) flushNeighbour() { w.log.FlushedUpTo(neighbour, w.neighbourDecree) }
 
-// crashWAL closes the log abruptly. Some of the pending data reaches the disk; after a power loss,
-// each unsynced sector may or may not.
+// crashWAL closes the log abruptly, reopens it and compares it with the model. Some of the pending
+// data reaches the disk; after a power loss, each unsynced sector may or may not.
 func (n *node) crashWAL(tear int) {
 	w, rng := n.wal, rand.New(rand.NewPCG(n.processID, uint64(n.c.now)))
 	_ = w.startWrite()
@@ -187,7 +190,7 @@ func (n *node) crashWAL(tear int) {
 		if tear == 1 {
 			w.disk.Inject(disk.Fault{Op: disk.OpWrite, Keep: rng.IntN(1000)})
 		}
-		_ = w.write.Do() // nobody is left to hear of an error
+		_ = w.write.Do() // the crashed process sees no error
 		w.disk.ClearFaults()
 	}
 	if rng.IntN(2) == 0 {
@@ -196,7 +199,7 @@ func (n *node) crashWAL(tear int) {
 	found := n.openWAL()
 	orphans := w.mayHaveOrphans
 	w.mayHaveOrphans = false
-	if w.spoiled != "" || !n.hasFiles && (n.unmounted == nil || orphans) { // it was put away, and the log will hear of that once more
+	if w.spoiled != "" || !n.hasFiles && (n.unmounted == nil || orphans) { // the replica was removed, and its Forget will be repeated
 		n.log, n.pending, w.failedRecords = found, nil, nil
 		return
 	}
@@ -218,8 +221,9 @@ func (n *node) crashWAL(tear int) {
 	n.pending = nil
 }
 
-// acceptTornWrite allows for a torn write in which a later record reached the disk and an earlier
-// one did not: the log accepts neither, and drops the records that the later one replaces.
+// acceptTornWrite reports whether a torn write explains the recovered records, and then updates the
+// model. If a later record reached the disk and an earlier one did not, the log accepts neither,
+// and drops the records that the later one replaces.
 func (n *node) acceptTornWrite(found []consensus.Mutation) bool {
 	for _, m := range n.pending[min(1, len(n.pending)):] {
 		rest := slices.DeleteFunc(slices.Clone(n.log), func(old consensus.Mutation) bool { return m.Decree > 0 && old.Decree >= m.Decree })
@@ -243,7 +247,7 @@ func recordText(ms []consensus.Mutation) string {
 	return "[" + b.String() + " ]"
 }
 
-// failWALWrite has a write of the log fail, if there is anything to write.
+// failWALWrite fails a write of the log, if there is anything to write.
 func (n *node) failWALWrite() {
 	w := n.wal
 	if err := w.startWrite(); err != nil || w.write == nil {
@@ -261,7 +265,7 @@ func (n *node) failWALWrite() {
 	}
 }
 
-// read returns what the log has of the decrees from..to.
+// read returns the log's records of the decrees from..to, or nil after an error.
 func (w *wal) read(from, to proto.Decree) (ms []consensus.Mutation) {
 	r, err := w.log.Read(gpid, from, to)
 	if err != nil {

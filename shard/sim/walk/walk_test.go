@@ -25,7 +25,7 @@ func TestPrintedStepsParseAsCommands(t *testing.T) {
 	}
 }
 
-// The same seed is the same session, whatever ran before.
+// A session depends only on its seed, although it reuses the memory of earlier ones.
 func TestSameSeedSameSession(t *testing.T) {
 	for seed := uint64(1); seed < 8; seed++ {
 		first, again := map[uint64]int{}, map[uint64]int{}
