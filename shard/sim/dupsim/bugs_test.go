@@ -21,19 +21,18 @@ var (
 	freshFlag = flag.Bool("fresh", false, "search for planted bugs with seeds that nobody has run before")
 )
 
-// searchLimit bounds the search for a bug, in time of all processors together.
+// searchLimit bounds the processor time of the search for a bug.
 const searchLimit = 120 * time.Second
 
-// knownSeeds are seeds that found a bug for which the search is long. Nothing depends on them but how
-// long this test takes.
+// knownSeeds has a seed that finds each bug whose search is long. They only shorten this test.
 var knownSeeds = map[duplicate.Bug]uint64{
 	duplicate.GoOnFromCommitted: 3, duplicate.LogFromCopyEnd: 8, duplicate.ForgetWaiting: 26, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
 	duplicate.NewestOfBefore:  41,
 	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 198,
 }
 
-// checkerFor names for each bug the checker that must find it with all others turned off. Otherwise a
-// faster checker could hide that it detects nothing.
+// checkerFor names for each bug the checker that must find it with all others turned off. Otherwise
+// a faster checker could hide that it detects nothing.
 var checkerFor = map[duplicate.Bug]string{
 	duplicate.GoOnFromCommitted:    "acked",
 	duplicate.ConfirmUnanswered:    "equal",
@@ -109,8 +108,8 @@ func TestPlantedBugsOfTheClock(t *testing.T) {
 	t.Logf("found by seed %d: %v", sum.failed.Options.Seed, sum.failed.Failure)
 }
 
-// optionsForBug draws the options of a seed for a bug. Some need things together that are rare in plain
-// seeds.
+// optionsForBug draws the options of a seed for a bug. Some bugs need a combination of options that
+// Draw rarely produces.
 func optionsForBug(b duplicate.Bug, seed uint64) Options {
 	o := Draw(seed)
 	o.withClockSteps(false) // some bugs need skew between the clusters
@@ -150,7 +149,7 @@ func optionsForBug(b duplicate.Bug, seed uint64) Options {
 	return o
 }
 
-// limitFaultsTo leaves long storms of some faults.
+// limitFaultsTo turns off all other faults within the clusters, and makes the storms long.
 func (o *Options) limitFaultsTo(faults ...sim.Fault) {
 	for i := range o.Clusters {
 		c := &o.Clusters[i]
@@ -162,7 +161,7 @@ func (o *Options) limitFaultsTo(faults ...sim.Fault) {
 	}
 }
 
-// processorTime is what this process has used so far.
+// processorTime returns the CPU time that this process has used.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// checkEqual compares what the clusters have in the end, deletions included.
+// checkEqual checks that all clusters end with the same records, deletions included.
 func (r *run) checkEqual() {
 	first := r.sites[0].contents()
 	for _, s := range r.sites[1:] {

@@ -11,7 +11,7 @@ import (
 	"pegasus/shard/sim"
 )
 
-// settleKeys runs until the reapers have nothing left to do soon, and their writes have arrived.
+// settleKeys runs until no reaper has work in the next minute, and their writes are duplicated.
 func (r *run) settleKeys() bool {
 	for range 40 {
 		if !r.runFor(5*second) || !r.drain() {
@@ -57,7 +57,7 @@ func (r *run) checkKeys() {
 	}
 }
 
-// checkKeys checks the keys of a partition, and adds their lasting records to live.
+// checkKeys checks the keys of a partition, and adds their records without an expiry to live.
 func (p *partition) checkKeys(live map[string]record) {
 	s, w := p.server.site, p.newRedisWork()
 	sim.EachRow(p.Store(), func(key, value []byte) {

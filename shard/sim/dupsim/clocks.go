@@ -17,8 +17,8 @@ func (o *Options) withClockSteps(on bool) {
 	}
 }
 
-// wallTime returns the time by which a server stamps, sends and accepts writes. With clock steps that
-// is the cluster time of its keeper. Otherwise it is the true time with a skew that changes now and
+// wallTime returns the time by which a server stamps, sends and accepts writes. With clock steps
+// that is the node's cluster time. Otherwise it is the true time with a skew that changes now and
 // then, which stands for the differences between clusters.
 func (sv *server) wallTime() clustertime.Time {
 	s, machine := sv.site, sv.node.ID()

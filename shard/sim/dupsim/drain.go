@@ -32,7 +32,8 @@ func (r *run) drain() bool {
 	return false
 }
 
-// backlog names a partition with unsent mutations, or "", and returns the total backlog.
+// backlog describes a partition with unsent mutations, or returns "", and the total backlog in
+// decrees.
 func (r *run) backlog() (why string, left proto.Decree) {
 	for _, s := range r.sites {
 		for part := range s.sim.Partitions() {
@@ -46,7 +47,7 @@ func (r *run) backlog() (why string, left proto.Decree) {
 	return why, left
 }
 
-// partitionBacklog is busy for one partition. An unknown backlog counts as larger than any other.
+// partitionBacklog is backlog for one partition. An unknown one counts as larger than any other.
 func (s *site) partitionBacklog(g proto.GPID) (why string, left proto.Decree) {
 	const unknown = 1 << 32
 	why, left = "its primary does not run", unknown
@@ -77,7 +78,7 @@ func (s *site) partitionBacklog(g proto.GPID) (why string, left proto.Decree) {
 	return why, left
 }
 
-// contents are the records of a cluster by key, as its primaries have them.
+// contents returns the records on a cluster's primaries by key, without Redis keys and watermarks.
 func (s *site) contents() map[string]record {
 	all := map[string]record{}
 	for part := range s.sim.Partitions() {
@@ -88,7 +89,7 @@ func (s *site) contents() map[string]record {
 				return
 			}
 			sim.EachRow(r.Store(), func(key, value []byte) {
-				if home := s.sim.Home(hashOf(key)); home == g && !isRedis(key) && !duplicate.IsWatermark(key) && parseRecord(value).timetag != erasedTimetag { // a split leaves more behind
+				if home := s.sim.Home(hashOf(key)); home == g && !isRedis(key) && !duplicate.IsWatermark(key) && parseRecord(value).timetag != erasedTimetag { // a split leaves foreign keys behind
 					all[string(key)] = parseRecord(value)
 				}
 			})

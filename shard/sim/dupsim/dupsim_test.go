@@ -18,7 +18,7 @@ func TestSeed(t *testing.T) {
 	t.Logf("%d events, %d s, %d writes acknowledged, %d requests merged, %d copies, hash %x", r.Events, r.Elapsed/second, r.Acked, r.Merged, r.CopyRounds, r.Hash)
 }
 
-// reportFailure fails the test with all that is needed to understand and to replay a failure.
+// reportFailure fails the test with the options and the replay command of a failed run.
 func reportFailure(t *testing.T, r Result) {
 	t.Helper()
 	if r.Failure != nil {

@@ -10,15 +10,17 @@ import (
 	"pegasus/shard/sim"
 )
 
-// ledger knows of each key the newest write that any cluster has committed.
+// ledger is the ground truth for the checkers. Its maps hold the write with the highest timetag of
+// each raw key, over all clusters. They leave out Redis keys and watermarks.
 type ledger struct {
 	lastNumber      int
 	newestCommitted map[string]record
-	newestAcked     map[string]record // the newest acknowledged write of each key
-	plainDeletes    map[string]record // the newest deletion of each key that left no tombstone
+	newestAcked     map[string]record
+	// plainDeletes instead holds the last committed deletion of each key that left no tombstone.
+	plainDeletes map[string]record
 }
 
-// record is the state of a key. An empty value means deleted.
+// record is the state of a key. An empty value means deleted, and the zero record means absent.
 type record struct {
 	timetag uint64
 	value   string
@@ -28,14 +30,14 @@ func (l *ledger) init() {
 	l.newestCommitted, l.newestAcked, l.plainDeletes = map[string]record{}, map[string]record{}, map[string]record{}
 }
 
-// differByPlainDelete reports whether two clusters differ only by a deletion without a tombstone, which one
-// made before the duplication began and the other got from the log.
+// differByPlainDelete reports whether two clusters differ only by a deletion without a tombstone,
+// which one made before the duplication began and the other got from the log.
 func (l *ledger) differByPlainDelete(key string, a, b record) bool {
 	deleted := l.plainDeletes[key]
 	return a == record{} && b == deleted || b == record{} && a == deleted
 }
 
-// nextNumber makes values differ.
+// nextNumber returns a number that is unique in the run, for a value or a hash key.
 func (l *ledger) nextNumber() int {
 	l.lastNumber++
 	return l.lastNumber
@@ -62,8 +64,8 @@ func parseRecord(raw []byte) record {
 	return record{v.Timetag, string(v.User)}
 }
 
-// parseBatchRecord parses a record of a mutation. A deletion without a tombstone gets the mutation's
-// timestamp.
+// parseBatchRecord parses a record of a mutation. A deletion without a tombstone gets the
+// mutation's timestamp.
 func parseBatchRecord(at int64, cluster uint8, rec engine.Record) record {
 	if rec.Delete {
 		return record{timetag: engine.Timetag(at, cluster, true)}
@@ -77,8 +79,8 @@ func hashOf(key []byte) uint64 {
 	return hash
 }
 
-// noteCommitted takes a mutation of a cluster. A later record of an equal timetag replaces the one
-// before.
+// noteCommitted records a mutation of a cluster. Of two records with equal timetags, the later one
+// counts.
 func (l *ledger) noteCommitted(cluster uint8, m *consensus.Mutation) {
 	for r := engine.ReadBatch(m.Batch); r.Next(); {
 		w := parseBatchRecord(m.Timestamp, cluster, r.Record())

@@ -1,13 +1,13 @@
 package dupsim
 
-// link is one direction of the link between two clusters.
+// link is one direction of the link between two clusters. The zero value is a healthy link.
 type link struct {
-	cuts       int   // cuts that are in effect
-	extraDelay int64 // extra time
+	cuts       int   // It counts the overlapping cuts; any cut drops new messages.
+	extraDelay int64 // A message is delayed by half to all of this many nanoseconds.
 }
 
-// transmit takes a message to another cluster: arrive runs once, twice or never, and messages overtake
-// each other.
+// transmit sends a message to another cluster: deliver runs once, twice or never, and messages
+// overtake each other.
 func (r *run) transmit(from, to *site, deliver func()) {
 	l := &r.links[from.index][to.index]
 	if l.cuts > 0 || r.faultsActive && r.rng.IntN(1000) < r.o.LossRate {
@@ -45,7 +45,7 @@ func (r *run) injectLinkFaults() {
 	r.world.After(r.o.FaultInterval/2+r.rng.Int64N(r.o.FaultInterval), r.injectLinkFaults)
 }
 
-// undoAfter undoes a fault, unless all has healed before.
+// undoAfter undoes a fault after a delay, unless the end of the storm has healed it.
 func (r *run) undoAfter(d int64, undo func()) {
 	r.world.After(d, func() {
 		if r.faultsActive {

@@ -14,30 +14,35 @@ const (
 	second            = 1000 * millisecond
 )
 
-// Options are what a seed draws before a run starts.
+// Options are the parameters of a run, which Draw derives from a seed. Durations are nanoseconds of
+// virtual time. The storm is the phase in which faults are injected.
 type Options struct {
-	Seed                  uint64
-	Clusters              []sim.Options
-	DataBeforeDuplication bool  // the first cluster has data before the others hear of it
-	HashKeys              int   // hash keys in use at a time
-	MaxValueBytes         int   // bytes of a value, at most
-	ThinkTime             int64 // mean pause of a client between writes
-	MaxSkew               int64 // how much clocks differ, at most
-	LinkLatency           int64 // latency between clusters
-	LossRate              int   // per mille of them, while faults strike
-	FaultInterval         int64 // mean pause between two faults of that link
-	MaxCutTime            int64 // how long it is cut, at most
-	RetainedSegments      int   // of the log that are kept for others
-	RestoreAfter          int64 // when in the storm the second cluster loses the writes of the others; 0: never
-	// ClockSteps sets the clocks of single servers wrong; see withClockSteps.
+	Seed     uint64
+	Clusters []sim.Options
+	// DataBeforeDuplication has the first cluster write before the duplications are added.
+	DataBeforeDuplication bool
+	HashKeys              int   // Clients share this many hash keys at a time.
+	MaxValueBytes         int   // It bounds the padding of a value.
+	ThinkTime             int64 // A client pauses this long between writes, on average.
+	MaxSkew               int64 // Without ClockSteps, a clock is off by at most this much.
+	LinkLatency           int64 // A message to another cluster takes at least this long.
+	LossRate              int   // The storm loses this many in 1,000 of those messages.
+	FaultInterval         int64 // This is the mean time between attempts to disturb a link.
+	MaxCutTime            int64
+	RetainedSegments      int // A log keeps at most this many segments for other clusters.
+	// RestoreAfter is the time into the storm from which the second cluster may be restored, and so
+	// lose the writes of the others. With 0 it never is.
+	RestoreAfter int64
+	// ClockSteps sets the clocks of single servers wrong by any amount.
 	ClockSteps bool
-	// Redis adds Redis clients and reapers; see withRedis.
+	// Redis adds Redis clients and reapers.
 	Redis bool
 	// Unguarded makes senders omit guards, like earlier releases and Apache Pegasus.
 	Unguarded bool
-	// RoundBytes and Request bound what is sent at a time, in bytes.
+	// RoundBytes and RequestBytes bound the size of a round and of each of its requests.
 	RoundBytes, RequestBytes int
-	OnlyChecker              string // the one checker that looks; "": all
+	// OnlyChecker, unless empty, turns off all other checkers of this package except live.
+	OnlyChecker string
 }
 
 // Draw returns the options of a seed.
@@ -59,7 +64,7 @@ func Draw(seed uint64) Options {
 	}
 	if r.IntN(3) == 0 {
 		o.RestoreAfter = 1 + r.Int64N(storm/2)
-		o.Clusters[1].Splits = 0 // restore needs all partitions at rest
+		o.Clusters[1].Splits = 0 // site.restore needs all partitions at rest
 	}
 	o.withClockSteps(seed%4 == 3) // draws nothing, so the other seeds keep their runs
 	if seed%5 == 4 {
@@ -68,8 +73,8 @@ func Draw(seed uint64) Options {
 	return o
 }
 
-// withRedis adds Redis keys. The model of the reaper knows no splits, and that of a restore removes
-// parts of keys, which no snapshot does.
+// withRedis adds Redis keys. It turns off splits, which the model of the reaper lacks, and the
+// restore, whose model removes parts of keys as no snapshot does.
 func (o *Options) withRedis() {
 	o.Redis, o.RestoreAfter = true, 0
 	for i := range o.Clusters {
@@ -78,7 +83,7 @@ func (o *Options) withRedis() {
 	}
 }
 
-// String says in a few lines what was drawn.
+// String describes the options in a few lines.
 func (o Options) String() string {
 	text := fmt.Sprintf("seed %d: %d keys with values of %d bytes, a write every %d ms; clocks differ by %d ms; %d ms to another cluster, loss %d‰, "+
 		"a fault every %d s, cut for %d s; %d segments are kept; rounds of %d bytes, requests of %d; early %v; restore after %d ms; clock steps %v; Redis %v",

@@ -14,7 +14,7 @@ import (
 	"pegasus/shard/internal/request/readlane"
 )
 
-// tickReapers gives the servers' own reapers their tick, and schedules itself again.
+// tickReapers ticks the reaper of each replica once a second.
 func (sv *server) tickReapers() {
 	sv.node.After(second, func() {
 		for r := range sv.node.Replicas {
@@ -24,7 +24,7 @@ func (sv *server) tickReapers() {
 	})
 }
 
-// reaperLoop is a server as a reaper sees it.
+// reaperLoop adapts a server to reaper.Loop.
 type reaperLoop struct{ *server }
 
 // Now and the following methods implement reaper.Loop.

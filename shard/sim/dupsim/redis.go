@@ -26,16 +26,17 @@ var redisCommands = [...][]string{
 
 const (
 	redisKeys = 8
-	// A client creates a stream with streamEntries that expires after streamTTLMillis milliseconds, and
+	// A client creates a stream with streamEntries entries that expires after streamTTLMillis, and
 	// clients of all clusters try to make it persistent.
 	streamEntries   = 3
 	streamTTLMillis = 1500
 )
 
-// persistedStreams follows these streams.
+// persistedStreams tracks the streams in which PERSIST races with the reapers.
 type persistedStreams struct {
-	created int
-	// entries has, for each stream that became persistent, the number that its client saw.
+	created int // It counts the streams, which are named s1, s2 and so on.
+	// entries maps each stream that became persistent to the highest length that a client saw then.
+	// Every cluster must end with at least that length.
 	entries map[string]int64
 }
 

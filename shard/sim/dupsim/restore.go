@@ -7,13 +7,13 @@ import (
 	"pegasus/shard/sim"
 )
 
-// erasedTimetag is the timetag of a record that restore has removed: a tombstone that is older than any
+// erasedTimetag marks a record that site.restore has removed: a tombstone that is older than any
 // write and that no cluster sends. A plain deletion would be duplicated as a write of this cluster.
 var erasedTimetag = engine.Timetag(0, 127, true)
 
-// restore models a restore from a snapshot that is older than the duplications: each partition loses
-// all records of other clusters, watermarks included. The cluster's own writes stay, since nothing
-// promises that they survive a restore. It waits until every sender has a receipt.
+// restore models a restore from a snapshot that is older than the duplications: each partition
+// loses all records of other clusters, watermarks included. The cluster's own writes stay, since
+// nothing promises that they survive a restore. It waits until every sender has a receipt.
 func (s *site) restore() {
 	if !s.run.faultsActive {
 		return

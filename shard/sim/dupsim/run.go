@@ -11,48 +11,53 @@ import (
 	"pegasus/shard/sim"
 )
 
-// run is one simulation of all clusters.
+// run is one simulation of all clusters. They share one clock and one event queue, and all
+// randomness derives from the seed, so equal options give an equal run.
 type run struct {
 	o              Options
 	world          *sim.World
 	rng            *rand.Rand
 	sites          []*site
-	links          [][]link // from, to
-	faultsActive   bool
-	clientsStopped bool  // clients write nothing new
-	hotKeys        []int // hash keys in use
+	links          [][]link // links[from][to] is indexed by site.index.
+	faultsActive   bool     // It is set during the storm.
+	clientsStopped bool     // Clients begin no further write.
+	hotKeys        []int    // These are the numbers of the hash keys in use.
 	ledger         ledger
 	streams        persistedStreams
-	failure        error
-	// maxUntrustedMicros is the latest time that a server has used while its time was allowed to be wrong.
+	failure        error // The first failure ends the run after the current phase.
+	// maxUntrustedMicros is the highest Unix time in microseconds that a server has used while most
+	// clocks of its cluster may have been wrong. It is 0 if that never happened.
 	maxUntrustedMicros int64
 
-	acked       int // writes of clients
-	copyRounds  int // rounds of a partition that sent records of its store
-	merged      int // requests of other clusters
-	reaperSteps int // steps of reapers
-	falseAlarms int // watermarks that were found behind in a cluster that has not gone back
+	// Result reports the first four of these counters.
+	acked       int
+	copyRounds  int
+	merged      int
+	reaperSteps int
+	// falseAlarms counts the rollbacks that guards detected in a cluster that was never restored.
+	falseAlarms int
 }
 
 // Result is the outcome of a run.
 type Result struct {
 	Options Options
-	Failure error  // nil: none
-	Hash    uint64 // of all that happened
+	Failure error  // It is nil if the run passed or has no verdict.
+	Hash    uint64 // It covers the events of all clusters, to check determinism.
 	Events  uint64
-	Elapsed int64 // nanoseconds simulated
-	// Acked counts writes of clients, Merged requests of other clusters, and Copies rounds in which
-	// a partition sent records of its store.
+	Elapsed int64 // This is the simulated time in nanoseconds.
+	// Acked counts the acknowledged writes of clients, Merged the requests of other clusters, and
+	// CopyRounds the rounds in which a partition sent records of its store.
 	Acked, Merged, CopyRounds int
-	// ReaperSteps counts the steps of reapers, and Kept the streams that clients saved from them.
+	// ReaperSteps counts the committed steps of reapers, and PersistedStreams the streams that
+	// clients made persistent before they expired.
 	ReaperSteps, PersistedStreams int
-	Restored                      bool // a cluster has gone back
-	NoVerdict                     bool // the run has ended early; see errWrongMajority
+	Restored                      bool // A cluster was restored.
+	NoVerdict                     bool // The run ended early with errWrongMajority.
 }
 
-// Violation is what a checker has found.
+// Violation is the finding of a checker.
 type Violation struct {
-	Checker string // of checker
+	Checker string
 	Text    string
 }
 
@@ -92,7 +97,7 @@ func Run(o Options) (res Result) {
 
 func clusterName(i int) string { return fmt.Sprintf("c%d", i+1) }
 
-// catchPanic turns a panic, which is how cores say that an invariant is broken, into a failure.
+// catchPanic turns a panic, by which the cores report a broken invariant, into a failure.
 func (r *run) catchPanic(do func()) {
 	defer func() {
 		if p := recover(); p != nil && r.failure == nil {
@@ -184,7 +189,7 @@ func (r *run) runPhases() {
 	}
 }
 
-// addDuplications has operators duplicate the table to all others.
+// addDuplications asks the meta leader to duplicate the table to all other clusters.
 func (s *site) addDuplications() {
 	table := sim.TableName
 	for _, to := range s.run.sites {

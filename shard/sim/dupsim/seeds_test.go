@@ -13,7 +13,7 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// totals adds up what a campaign did.
+// totals adds up the results of runSeeds.
 type totals struct {
 	runs, acked, merged, copyRounds int
 	noVerdict                       int
@@ -21,7 +21,7 @@ type totals struct {
 	failed                          *Result // of the lowest seed, if any
 }
 
-// runSeeds runs seeds from first on, some at a time, until one fails or enough says so.
+// runSeeds runs seeds from first on in parallel, until one fails or stop returns true.
 func runSeeds(first uint64, parallel int, stop func() bool, options func(seed uint64) Options) totals {
 	var mu sync.Mutex
 	var sum totals
@@ -54,8 +54,7 @@ func runSeeds(first uint64, parallel int, stop func() bool, options func(seed ui
 	return sum
 }
 
-// fixedSeeds run every time. Under some of them, faults in servers were found. Seed 7 has
-// clock steps.
+// fixedSeeds run every time. Some of them have found bugs in the servers. Seed 7 has clock steps.
 var fixedSeeds = []uint64{
 	2, 7, 46, 53, 56,
 	7027638932255943, // a replica returns with its disk after its damaged log was salvaged
@@ -113,8 +112,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 	}
 }
 
-// TestFreshSeeds runs seeds that nobody has run before, for SIM_SECONDS of wall time (see make
-// sim).
+// TestFreshSeeds runs new seeds for SIM_SECONDS of wall time (see make sim).
 func TestFreshSeeds(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("SIM_SECONDS"))
 	if err != nil || seconds < 0 {

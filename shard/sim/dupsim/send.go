@@ -7,7 +7,7 @@ import (
 	"pegasus/shard/internal/copies/duplicate"
 )
 
-// Pauses of a client of another cluster, and how long it waits for one answer.
+// A sender waits retryPause after an error, and attemptTimeout plus the latency for an answer.
 const (
 	retryPause     = 20 * millisecond
 	attemptTimeout = second
@@ -58,15 +58,16 @@ func (sv *server) sendRound(round *duplicate.Round, to *site, done func()) {
 	})
 }
 
-// delivery is a request on its way to another cluster, in one attempt after the other.
+// delivery is one request to another cluster, which is retried until it succeeds or its round ends.
 type delivery struct {
-	from       *server
-	to         *site
-	hash       uint64
-	args       []byte
-	attempt    int // counts attempts; answers to earlier ones are ignored
+	from *server
+	to   *site
+	hash uint64
+	args []byte
+	// attempt increases when an attempt begins and when it ends, so late answers are ignored.
+	attempt    int
 	roundEnded func() bool
-	done       func(verdict []byte)
+	done       func(verdict []byte) // It is called at most once.
 }
 
 func (d *delivery) sendAttempt() {

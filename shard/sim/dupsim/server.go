@@ -15,14 +15,15 @@ import (
 // server is the duplication state of one process. It models duplicate.Scheduler and
 // shard/duplicate.go.
 type server struct {
-	site         *site
-	node         sim.Node
-	table        proto.TableSettings
-	parts        map[proto.GPID]*partition
-	activeRounds map[int32]bool // under way, by duplication
+	site  *site
+	node  sim.Node
+	table proto.TableSettings // It is zero until the meta servers have sent it.
+	parts map[proto.GPID]*partition
+	// activeRounds holds the ID of each duplication with a round in flight. Each has at most one.
+	activeRounds map[int32]bool
 }
 
-// partition is a server's duplication state for one replica.
+// partition is a server's duplication state for one replica. A new replica gets a new one.
 type partition struct {
 	sim.Replica
 	server   *server
@@ -42,7 +43,7 @@ func (sv *server) Told(t *proto.TableSettings) {
 	sv.site.hasDuplication = sv.site.hasDuplication || len(t.Duplications) > 0
 }
 
-// Kept says that the log is kept over a restart once the table has a duplication.
+// Kept makes the log keep its records over a restart once the table has a duplication.
 func (sv *server) Kept(proto.GPID) proto.Decree {
 	if sv.site.hasDuplication {
 		return 1
@@ -118,7 +119,7 @@ func (sv *server) startRounds() {
 func (sv *server) startRound(d *proto.TableDuplication, parts []duplicate.Part) {
 	r, to := sv.site.run, sv.site.run.sites[d.ClusterID-1]
 	without := *d
-	without.Metas = nil // tables are not replaced here, so nobody has to be asked for that
+	without.Metas = nil // tables are not replaced here, so the remote table ID is not polled
 	round := duplicate.Begin(sv.node.Log(), &without, &proto.AppInfo{PartitionCount: int32(sv.site.sim.Partitions())}, sv.site.id, sv.node.Clock(), parts)
 	if round == nil {
 		return
@@ -149,7 +150,8 @@ func (sv *server) startRound(d *proto.TableDuplication, parts []duplicate.Part) 
 	})
 }
 
-// scheduleReport sends the duplication progress to the metas and to the other members of each group.
+// scheduleReport periodically sends the duplication progress to the meta servers and to the other
+// members of each group.
 func (sv *server) scheduleReport() {
 	sv.node.After(reportInterval, func() {
 		for r := range sv.node.Replicas {

@@ -10,16 +10,18 @@ import (
 	"pegasus/shard/sim"
 )
 
-// site is a cluster.
+// site is one cluster of a run, and the guest of its sim.Sim.
 type site struct {
-	run            *run
-	index          int
-	id             uint8 // in timetags
-	sim            *sim.Sim
-	servers        []*server // by machine, of its newest process
-	skews          []int64   // of their clocks
-	hasDuplication bool      // it has a duplication
-	restores       int       // how often it was restored
+	run   *run
+	index int   // This is its position in run.sites.
+	id    uint8 // This is the cluster ID in timetags, index+1.
+	sim   *sim.Sim
+	// servers holds the newest process of each machine, which may have crashed since.
+	servers []*server
+	// skews holds the error of each machine's clock in nanoseconds. ClockSteps overrides it.
+	skews          []int64
+	hasDuplication bool // Some server has learned of a duplication.
+	restores       int  // It counts the restores; each breaks the incoming requests.
 }
 
 // identity returns the UUIDs of the cluster and its table.
@@ -39,16 +41,15 @@ func (s *site) Start(n sim.Node) sim.Process {
 	return sv
 }
 
-// Committed is told of each mutation that a replica commits.
+// Committed is called for each mutation that a replica commits.
 func (s *site) Committed(_ int, m *consensus.Mutation) {
 	s.run.ledger.noteCommitted(s.id, m)
 	s.run.checkTimestamp(s.id, m.Timestamp)
 }
 
-// clientTimeout is after how long a client gives a write up.
+// clientTimeout is how long a client waits for the answer to a write.
 const clientTimeout = second
 
-// clientsPerCluster is how many clients a cluster has.
 const clientsPerCluster = 3
 
 func (s *site) startClients() {
@@ -65,14 +66,14 @@ func (s *site) scheduleWrite() {
 	})
 }
 
-// item is what a client writes: a record, or with an empty value a deletion.
+// item is one change of a client's write: a record, or with an empty value a deletion.
 type item struct {
 	key   []byte
 	value string
 }
 
-// drawHashKey draws one of the hash keys that all clients write. Occasionally a key is retired for a new
-// one, so that its last write has to survive.
+// drawHashKey draws one of the hash keys that all clients write. Occasionally a key is retired for
+// a new one, so that its last write has to survive.
 func (r *run) drawHashKey() []byte {
 	i := r.rng.IntN(len(r.hotKeys))
 	if r.rng.IntN(20) == 0 {

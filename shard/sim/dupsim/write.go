@@ -15,16 +15,21 @@ import (
 	"pegasus/shard/internal/copies/duplicate"
 )
 
-// writeState is the part of a partition that accepts writes from clients and from other clusters. It
-// models shard/writes.go and shard/duplicate.go, with one mutation per request.
+// writeState is the part of a partition that accepts writes from clients and from other clusters.
+// It models shard/writes.go and shard/duplicate.go, with one mutation per request. Timestamps are
+// Unix microseconds.
 type writeState struct {
-	isPrimary      bool
-	hasReceived    bool  // writes of another cluster
-	lastTimestamp  int64 // timestamp of the newest mutation
-	timestampBound int64 // no record has a later timestamp
-	inFlight       map[string]pendingWrite
-	stepDowns      int
-	proposals      []proposal // the latest
+	isPrimary     bool
+	hasReceived   bool  // Another cluster has written here, so deletions need tombstones.
+	lastTimestamp int64 // This is the highest timestamp that the partition has proposed.
+	// timestampBound is at least the timestamp of every record on a primary. A later write of
+	// another cluster can therefore win without a read of the store.
+	timestampBound int64
+	// inFlight holds the last proposed write of each raw key. Entries stay after their commit, so
+	// readers compare the decree. It is cleared, like proposals, when the replica is not primary.
+	inFlight  map[string]pendingWrite
+	stepDowns int        // It increases with each change after which the replica is not primary.
+	proposals []proposal // It has all uncommitted proposals, and perhaps committed ones.
 }
 
 // proposal is a mutation with the time of the server's clock at which it was proposed.
@@ -40,7 +45,7 @@ type pendingWrite struct {
 	decree  proto.Decree
 }
 
-// maxAhead is how much later than the own clock a write of another cluster may be, in microseconds.
+// maxAhead is how far a write of another cluster may be ahead of the local clock, in microseconds.
 const maxAhead = 5_000_000
 
 // setPrimary is called when the replica becomes or ceases to be the primary.
@@ -77,12 +82,12 @@ func (sv *server) admit(g proto.GPID, hash uint64, retry func(), refuse func(pro
 	return nil
 }
 
-// ownsHash judges a key by its hash.
+// ownsHash reports whether a key with this hash belongs to the partition.
 func (p *partition) ownsHash(hash uint64) bool {
 	return hash%uint64(p.Partitions()) == uint64(p.GPID().Part)
 }
 
-// env is for a mutation with a timestamp.
+// env returns the environment for a mutation with a timestamp.
 func (p *partition) env(at int64) *rrdb.Env {
 	t := &p.server.table
 	return &rrdb.Env{
@@ -93,13 +98,13 @@ func (p *partition) env(at int64) *rrdb.Env {
 	}
 }
 
-// nextTimestamp is that of the next mutation.
+// nextTimestamp returns the timestamp for the next mutation.
 func (p *partition) nextTimestamp() int64 {
 	return max(p.server.wallTime().Micros, p.lastTimestamp+1, p.Machine().Timestamp()+1)
 }
 
-// handleWrite takes a write of a client. answer gets the timetag of its records, without the mark of
-// deletions.
+// handleWrite executes a write of a client. answer gets the timetag of its records, without the
+// deletion bit.
 func (sv *server) handleWrite(g proto.GPID, items []item, answer func(proto.ErrCode, uint64)) {
 	refuse := func(err proto.ErrCode) { answer(err, 0) }
 	hash := hashOf(items[0].key)
@@ -127,7 +132,8 @@ func (sv *server) handleWrite(g proto.GPID, items []item, answer func(proto.ErrC
 	p.propose(at, &b, func(err proto.ErrCode) { answer(err, engine.Timetag(at, sv.site.id, false)) })
 }
 
-// handleDuplicate checks the guard of a request of another cluster, and merges the request if it passes.
+// handleDuplicate checks the guard of a request of another cluster, and merges the request if it
+// passes.
 func (sv *server) handleDuplicate(g proto.GPID, packed []byte, answer func(err proto.ErrCode, verdict []byte)) {
 	refuse := func(err proto.ErrCode) { answer(err, nil) }
 	p := sv.admit(g, 0, func() { sv.handleDuplicate(g, packed, answer) }, refuse)
@@ -167,7 +173,7 @@ func (sv *server) handleDuplicate(g proto.GPID, packed []byte, answer func(err p
 	sv.merge(g, args, func(err proto.ErrCode) { answer(err, self.Verdict(outcome)) })
 }
 
-// merge takes a request of another cluster.
+// merge applies the records of another cluster that are newer than the local ones.
 func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	p := sv.admit(g, 0, func() { sv.merge(g, args, answer) }, answer)
 	if p == nil {
@@ -226,7 +232,7 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	p.propose(at, &b, answer)
 }
 
-// latestTimetag is that of a key with everything in flight applied, 0: there is no record.
+// latestTimetag returns the timetag of a key after the writes in flight, or 0 without a record.
 func (p *partition) latestTimetag(key []byte) uint64 {
 	if w, ok := p.inFlight[string(key)]; ok && w.decree > p.Machine().Committed() {
 		return w.timetag
