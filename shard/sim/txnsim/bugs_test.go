@@ -21,8 +21,8 @@ var (
 // searchLimit bounds the processor time of the search for a bug.
 const searchLimit = 120 * time.Second
 
-// knownSeeds has for each bug the checker that must find it with all others turned off, and a seed at
-// which it does. The search begins there.
+// knownSeeds has for each bug the checker that must find it with all others turned off, and a seed
+// at which it does. The search begins there.
 var knownSeeds = map[txn.Bug]struct {
 	checker string
 	seed    uint64

@@ -100,7 +100,7 @@ func (h *history) checkSerial(final []int32, fail failFunc) {
 	for id, o := range h.ops {
 		switch {
 		case o.epoch == 0:
-		case o.keysUnknown: // a walk reads the clock first, and its records later
+		case o.keysUnknown: // a scan reads the clock first, and its records later
 			reading := math.MinInt32 + int32(id)
 			lists = append(lists, []serial.Version[int32]{{ID: reading, Writer: len(ops)}})
 			ops = append(ops, serial.Op[int32]{Began: o.began, Seen: []int32{-o.epoch}})

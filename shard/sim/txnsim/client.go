@@ -11,7 +11,7 @@ import (
 type client struct {
 	*run
 	id             uint64
-	opsAfterFaults int // operations that it still begins after the faults
+	opsAfterFaults int // It begins this many more operations once the faults have ended.
 }
 
 func (c *client) scheduleNext() {
@@ -73,7 +73,7 @@ func (c *client) drawOp() (o op) {
 		o.changes, o.keysUnknown = []change{{key: keys[0]}}, n == 4
 	case n < 9 && c.o.Bank: // an audit
 		o.reads = keys
-	case c.o.Bank: // a transfer, which may need a guarantor
+	case c.o.Bank: // a transfer, which may depend on the balance of a third key
 		o.reads, o.minBalance = keys[:2+c.rng.IntN(2)], 1+c.rng.Int32N(initialBalance)
 		o.changes = []change{{keys[0], -o.minBalance}, {keys[1], o.minBalance}}
 	default:
@@ -114,7 +114,8 @@ func (r *run) perform(template op, done func()) {
 	send()
 }
 
-// sendPipeline sends writes of one partition together. A repetition would break their order.
+// sendPipeline sends writes of one partition together. It never retries them, which would break
+// their order.
 func (c *client) sendPipeline() {
 	var ops []*op
 	var previous *op

@@ -33,7 +33,8 @@ func (r *run) scheduleStormFault() {
 	})
 }
 
-// maybeFailOverBefore may depose a primary before its mutation is due. Random times would rarely meet one.
+// maybeFailOverBefore may depose a primary before its mutation is due. A failover at a random time
+// would rarely meet a mutation in flight.
 func (r *run) maybeFailOverBefore(g *group, due int64) {
 	wait := r.upTo(due - r.Now())
 	switch {

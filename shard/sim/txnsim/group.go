@@ -8,18 +8,21 @@ import (
 
 const replicas = 3
 
-// group is a replicated partition.
+// group is a replicated partition. Replication is reduced to one committed log and an uncommitted
+// tail for each replica. Only the current primary commits, and state is the result of the whole
+// log.
 type group struct {
 	*run
 	keyRange txn.Range
-	log      []*mutation // committed
-	state    *store      // after the log
-	// tails has the uncommitted mutations of each replica, as of the last failover.
+	log      []*mutation
+	state    *store
+	// tails has the uncommitted mutations of each replica, as of the last failover. Each tail
+	// continues the log.
 	tails          [replicas][]*mutation
-	primaryReplica int      // the replica of the latest primary
-	primary        *primary // nil during a failover
+	primaryReplica int      // This is the index in tails of the current or next primary.
+	primary        *primary // It is nil during a failover and before the first election.
 
-	// Until these times it has one member, commits nothing, and has no lease.
+	// Until these times, the group has only one member, delays new commits, and has no lease.
 	aloneUntil, stalledUntil, noLeaseUntil int64
 }
 
@@ -41,7 +44,7 @@ func (g *group) commit(m *mutation) {
 	}
 }
 
-// elect makes the leader a primary, which first commits its tail.
+// elect starts a primary on primaryReplica, which first commits that replica's tail.
 func (g *group) elect() {
 	p := &primary{run: g.run, g: g, keyRange: g.keyRange, traceID: len(g.routes), view: g.state.clone(), skew: g.upTo(g.o.MaxSkew), routeAge: g.drawRouteAge()}
 	if len(g.log) > 0 {
@@ -110,7 +113,7 @@ func (g *group) split(done func()) {
 		return
 	}
 	p.splitting = true
-	p.enqueue(p.stamp(&mutation{}), func(o txn.Outcome) { // the mark
+	p.enqueue(p.stamp(&mutation{}), func(o txn.Outcome) { // the split mark
 		p.afterUnpaused(g.upTo(20*g.o.Latency), func() {
 			if o != txn.Executed || g.primary != p || g.injectFault(200) {
 				p.releaseHeld()

@@ -12,11 +12,12 @@ const (
 	blindWrite     = -1 // in place of the version that a write has read
 )
 
-// history has the operations of the clients, and every value that any evaluation has produced.
+// history has the operations of the clients, and every value that any evaluation has produced,
+// committed or not. Both lists only grow, so an index identifies an operation or a version.
 type history struct {
 	ops      []*op
-	versions []version // begins with the empty list of each key
-	clock    int       // counts the beginnings and ends of operations
+	versions []version // versions[key] is the initial, empty list of each key.
+	clock    int       // This logical clock counts the beginnings and ends of operations.
 }
 
 // version is the list of a key: that of prev with an append by op.
@@ -27,31 +28,35 @@ type version struct {
 
 // op is an operation of a client. It reads, and then appends to the keys of its changes.
 type op struct {
-	id      int32
+	id      int32 // This is its index in history.ops.
 	reads   []int32
 	changes []change
-	// minBalance, unless 0, is the balance that the first and any third key read must have for the
-	// changes.
+	// The operation writes only if the first and any third key that it reads have minBalance. With
+	// 0 it always writes.
 	minBalance int32
 
-	plainRead   bool
-	keysUnknown bool   // the server does not know its keys at admission
-	client      uint64 // of a pipelined write
-	predecessor *op
-	// seesExpiry makes a plain read or a transaction across partitions see which records have expired.
+	plainRead   bool   // It reads one key outside a transaction.
+	keysUnknown bool   // The server does not know its keys at admission.
+	client      uint64 // It identifies the client of a pipelined write, and is 0 otherwise.
+	predecessor *op    // This write of the same pipeline must not be overtaken; it may be nil.
+	// seesExpiry makes a plain read or a transaction across partitions see which records have
+	// expired.
 	seesExpiry  bool
 	reservation txn.Reservation
 
-	began, ended int // by history.clock; ended is 0 while the outcome is unknown
+	began, ended int // These are values of history.clock; ended is 0 while the outcome is unknown.
 	reply
 }
 
 type change struct{ key, amount int32 }
 
+// reply is the result of an operation as its client sees it.
 type reply struct {
 	outcome outcome
-	seen    []int32 // the version of each key read
-	epoch   int32   // of a timed operation: one more than the records that it has found expired
+	seen    []int32 // seen[i] is the version of op.reads[i].
+	// epoch is one more than the number of records that the operation found expired, or 0 if it did
+	// not look.
+	epoch int32
 }
 
 type outcome uint8
@@ -60,7 +65,7 @@ const (
 	unknown outcome = iota
 	succeeded
 	refused // this transmission has no effect
-	failed  // the operation has none
+	failed  // no transmission of the operation has an effect
 )
 
 func newHistory(keys int) *history {
@@ -89,7 +94,8 @@ func (h *history) extend(base int32, o *op, amount int32) int32 {
 	return int32(len(h.versions) - 1)
 }
 
-// plannedWrites evaluates an operation on the versions that it has read; see store.effects.
+// plannedWrites evaluates an operation on the versions that it has read, and returns the triples
+// for store.evaluateWrites. It returns nil if a balance is too low.
 func (h *history) plannedWrites(o *op, seen []int32) (writes []int32) {
 	for i, v := range seen {
 		if i != 1 && h.versions[v].balance < o.minBalance {

@@ -11,14 +11,15 @@ import (
 // that recovery cannot rely on it.
 const sendTimeout = 3 * second
 
-// route is a change of the table's map.
+// route is a change of the partition map: since that time, the primary serves the range.
 type route struct {
 	since    int64
 	keyRange txn.Range
 	primary  *primary
 }
 
-// findPrimary returns the primary of a hash, by a map of an age that applies while faults last.
+// findPrimary returns the primary of a hash. While faults last, it usually consults a map of the
+// given age.
 func (r *run) findPrimary(hash uint64, age int64) (p *primary) {
 	at := r.Now()
 	if r.faultsActive && !r.oneIn(8) {
@@ -35,10 +36,10 @@ func (r *run) findPrimary(hash uint64, age int64) (p *primary) {
 	return p
 }
 
-// drawRouteAge returns 0 for most maps.
+// drawRouteAge draws the age of a partition map, which is 0 for two thirds of them.
 func (r *run) drawRouteAge() int64 { return max(0, r.upTo(3*r.o.MaxRouteAge)-2*r.o.MaxRouteAge) }
 
-// deliver delivers a message, or loses it. A nil end is a client.
+// deliver calls arrive after a message's latency, or loses the message. A nil end is a client.
 func (r *run) deliver(from, to *primary, arrive func()) {
 	if from != nil && from.crashed || r.injectFault(r.o.LossRate) {
 		return

@@ -14,43 +14,49 @@ const (
 // FaultMode selects the faults of a run.
 type FaultMode string
 
-// The kinds of weather.
+// The fault modes.
 const (
 	NoFaults          FaultMode = "calm"
 	IsolatedFailovers FaultMode = "failovers" // one at a time, and no other fault
 	Storm             FaultMode = "storm"
 )
 
-// Options are what a seed draws before a run starts. Rates are per mille, and apply to storms.
+// Options are the parameters of a run, which Draw derives from a seed. Durations are nanoseconds of
+// virtual time. Rates are per mille, and apply only during a Storm.
 type Options struct {
-	Seed          uint64
-	Faults        FaultMode
-	Bank          bool      // the workload; otherwise list-append
-	ManyTransfers bool      // only transfers, so many at a time that the directory of slots grows
-	Trace         io.Writer // nil: none
-	OnlyChecker   string    // the one checker that looks; "": all
+	Seed   uint64
+	Faults FaultMode
+	Bank   bool // It selects the bank workload instead of list-append.
+	// ManyTransfers runs only transfers, so many at a time that the directory of slots grows.
+	ManyTransfers bool
+	Trace         io.Writer // It gets the events of the primaries, unless it is nil.
+	OnlyChecker   string    // Unless it is empty, all other checkers are off.
 
+	// The table begins with Partitions partitions, and doubles them Splits times.
 	Partitions, Splits, Keys, Clients int
 	// MaxReadRounds is the greatest number of times that a transaction reads more under its locks.
 	MaxReadRounds int
 
-	FaultDuration    int64 // of the time with faults
-	MaxThinkTime     int64 // longest pause of a client
-	Latency          int64 // longest usual time of a message or a commit
-	Timeout          int64 // of a client, and of its request for locks
-	MaxRouteAge      int64 // greatest age of a route
-	MaxSkew          int64 // greatest lead of a clock
-	MaxFaultInterval int64 // longest pause between faults
+	FaultDuration    int64 // Faults are injected for this long from the start.
+	MaxThinkTime     int64 // It bounds the pause of a client between operations.
+	Latency          int64 // It scales the usual time of a message and of a commit.
+	Timeout          int64 // It bounds a lock wait; a client waits 0.5 to 1.5 times as long.
+	MaxRouteAge      int64 // Senders may route by a partition map that is this old.
+	MaxSkew          int64 // The clock of a primary is ahead by at most this much.
+	MaxFaultInterval int64
 
-	LossRate, DuplicateRate, DelayRate int // of messages
-	StepFaultRate                      int // steps that fail or are slow, and memory that is refused
-	TargetedFailoverRate               int // mutations with records that meet a failover
+	LossRate, DuplicateRate, DelayRate int // These rates apply to messages.
+	// StepFaultRate scales how often steps fail or are slow, and memory is refused.
+	StepFaultRate int
+	// TargetedFailoverRate is the rate of mutations with transaction records that meet a failover.
+	TargetedFailoverRate int
 	// ReportSkew has hosts report some timestamps as skewed.
 	ReportSkew bool
 
-	// ExpiryInterval is the interval at which a record expires that half of the operations depend on; 0: none.
+	// ExpiryInterval is the interval at which a record expires that half of the operations depend
+	// on. With 0, nothing expires.
 	ExpiryInterval int64
-	// LateReads has all operations depend on it, and some reads judge expiry after their admission.
+	// LateReads has all operations depend on it, and some reads check expiry after their admission.
 	LateReads bool
 	// Reservations has some clients reserve their keys, and Extended is txn.Options.Extended.
 	Reservations, Extended bool
@@ -72,7 +78,7 @@ func Draw(seed uint64) Options {
 	// This generator gives no further reads to the known seeds of the planted bugs.
 	o.MaxReadRounds = max(0, rand.New(rand.NewPCG(seed, 0x1e1b)).IntN(9)-5)
 	o.ExpiryInterval, o.Reservations, o.Extended = ms(0, 0, 5, 40), r.IntN(3) == 0, r.IntN(4) > 0
-	if o.ExpiryInterval != 0 { // otherwise a short epoch starves all writes
+	if o.ExpiryInterval != 0 { // otherwise a short interval starves all writes
 		o.Extended, o.LateReads = true, r.IntN(2) == 0
 	}
 	if o.Partitions == 3 { // only a power of two can be split

@@ -9,31 +9,37 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// primary is one reign of a replica, and the txn.Host. It is deposed when its group has another.
+// primary is one term of a replica as primary, and implements txn.Host. It is deposed once
+// g.primary differs from it. It may then keep serving until it is closed, but commits nothing.
 type primary struct {
 	*run
 	g        *group
-	keyRange txn.Range
-	traceID  int // names it in the trace
+	keyRange txn.Range // A deposed primary keeps its range when the group splits.
+	traceID  int
 	part     *txn.Partition
 
-	view         *store // after the mutations in flight
-	queue        []*entry
-	inherited    int // uncommitted mutations of earlier primaries
-	splitting    bool
-	heldBySplit  []work   // by a split
-	awaitingOpen []func() // requests that wait for the next Partition
+	// view is the state after its committed mutations and those in queue. Writes evaluate on it.
+	view         *store
+	queue        []*entry // These entries complete in order.
+	inherited    int      // It counts the uncommitted mutations of earlier primaries.
+	splitting    bool     // During a split, new work waits in heldBySplit.
+	heldBySplit  []work
+	awaitingOpen []func() // These retry requests once the Partition has been replaced.
 
+	// timestamp is the highest one that the primary has assigned or observed. Its clock is ahead by
+	// skew, and its partition map is routeAge old. All are nanoseconds.
 	timestamp, skew, routeAge int64
-	pausedUntil               int64 // until this time
-	closed, crashed, fenced   bool
+	pausedUntil               int64 // Its timers and incoming messages wait until this time.
+	// A closed primary refuses all work, and a crashed one also sends nothing. fenced is set once
+	// the mutation of fence has committed.
+	closed, crashed, fenced bool
 }
 
 // work is a step or an admitted write. evaluate returns nil if it needs no mutation.
 type work struct {
 	evaluate func() *mutation
 	done     func(txn.Outcome)
-	degraded bool // a group of one member commits it too
+	degraded bool // A group with only one member commits it too.
 }
 
 // entry is evaluated work that waits for its mutation, if it has one, and for the earlier ones.
@@ -54,7 +60,7 @@ func (p *primary) String() string {
 	return fmt.Sprintf("%d/%d@%d", p.keyRange.Index, p.keyRange.Count, p.traceID)
 }
 
-// trace notes an event of a primary.
+// trace prints an event of a primary to Options.Trace.
 func (p *primary) trace(format string, args ...any) {
 	if w := p.o.Trace; w != nil {
 		fmt.Fprintf(w, "%9.3f %v %s\n", float64(p.Now())/float64(millisecond), p, fmt.Sprintf(format, args...))
@@ -91,7 +97,7 @@ func (p *primary) retryAwaiting() {
 	}
 }
 
-// close ends the reign.
+// close ends the primary's term. Its uncommitted mutations get an unknown outcome.
 func (p *primary) close() {
 	p.trace("closes")
 	p.closed = true
@@ -110,7 +116,7 @@ func take[T any](list *[]T) (taken []T) {
 	return taken
 }
 
-// afterUnpaused runs fn later, once the server is not frozen.
+// afterUnpaused runs fn after a delay, or at the end of a pause that is then in effect.
 func (p *primary) afterUnpaused(d int64, fn func()) {
 	p.run.After(d, func() {
 		if wait := p.pausedUntil - p.Now(); wait > 0 {
@@ -124,7 +130,7 @@ func (p *primary) afterUnpaused(d int64, fn func()) {
 	})
 }
 
-// submit gives work its place in the partition's order.
+// submit evaluates work and queues it, unless a split holds it or a fault rejects it.
 func (p *primary) submit(w work) {
 	if p.splitting && !p.closed {
 		p.heldBySplit = append(p.heldBySplit, w)
@@ -181,7 +187,7 @@ func (p *primary) enqueue(m *mutation, done func(txn.Outcome)) *entry {
 	return e
 }
 
-// completeNext ends the first entry if it is due. A deposed primary commits nothing.
+// completeNext completes the first entry if it is due. A deposed primary commits nothing.
 func (p *primary) completeNext() {
 	if len(p.queue) == 0 {
 		return

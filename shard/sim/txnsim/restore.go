@@ -8,7 +8,7 @@ import (
 	"pegasus/consensus/txn"
 )
 
-// sourcePartition is a partition in a cut of the table.
+// sourcePartition is a partition of the original table at the time to which a copy is restored.
 type sourcePartition struct {
 	keyRange txn.Range
 	state    *store
@@ -17,7 +17,7 @@ type sourcePartition struct {
 // restoreCopy recovers a copy of the table, as of this moment or of a recent timestamp.
 func (r *run) restoreCopy() {
 	if !slices.ContainsFunc(r.groups, func(g *group) bool { return g.primary == nil || !g.primary.part.Complete() }) {
-		r.checkRestored(r.committedVersions(), true, r.fail) // the data must be whole without recovery
+		r.checkRestored(r.committedVersions(), true, r.fail) // it must be whole without recovery
 	}
 	until := int64(math.MaxInt64)
 	if log := r.groups[r.rng.IntN(len(r.groups))].log; len(log) > 0 && !r.oneIn(3) {

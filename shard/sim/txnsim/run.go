@@ -9,24 +9,28 @@ import (
 	"pegasus/shard/sim"
 )
 
-// run is the simulation of one table. A restored copy has its own.
+// run is the simulation of one table. A restored copy has its own run, and shares the history. All
+// randomness derives from the seed, so equal options give an equal run.
 type run struct {
 	sim.World
 	*history
 	o         Options
 	rng       *rand.Rand
-	keyHashes []uint64 // by key
-	groups    []*group
-	routes    []route
+	keyHashes []uint64 // It holds the hash of each key; some collide on purpose.
+	groups    []*group // Their ranges cover every hash exactly once.
+	routes    []route  // It lists every change of the partition map, oldest first.
 
-	faultsActive     bool  // the time of faults has not ended
-	activeClients    int   // clients that have not finished
-	recoveryDeadline int64 // the end of the second after an isolated failover
+	faultsActive  bool // It is set until Options.FaultDuration has passed.
+	activeClients int  // It counts the unfinished clients and probes.
+	// recoveryDeadline is the time by which all keys must be writable after the latest isolated
+	// failover. The next one waits until then.
+	recoveryDeadline int64
+	// reservedBytes and pendingCallbacks must return to 0 when the table has settled.
 	reservedBytes    int
-	pendingCallbacks int // callbacks that were not called yet
+	pendingCallbacks int
 	stats            txn.Stats
 	counts           Counts
-	traceHash        uint64
+	traceHash        uint64 // It becomes Result.Hash.
 }
 
 // Counts says how much a run has exercised.
@@ -42,8 +46,8 @@ type Counts struct {
 type Result struct {
 	Counts
 	Options Options
-	Failure *Violation // nil: none
-	Hash    uint64     // of all messages and their times
+	Failure *Violation // It is nil if the run passed.
+	Hash    uint64     // It covers the requests between partitions and their times.
 	Events  uint64
 }
 
@@ -94,7 +98,8 @@ func Run(o Options) (res Result) {
 	return res
 }
 
-// settle lets the table come to rest, and returns the final version of each key.
+// settle waits for all transactions to end, checks that they left nothing behind, and returns the
+// final version of each key.
 func (r *run) settle(checker string) []int32 {
 	r.RunUntil(r.Now() + 15*second)
 	for _, g := range r.groups {
@@ -151,7 +156,7 @@ func (r *run) upTo(d int64) int64 { return r.rng.Int64N(d + 1) }
 
 func (r *run) oneIn(n int) bool { return r.rng.IntN(n) == 0 }
 
-// injectFault reports whether a fault of storms with a rate per mille happens now.
+// injectFault draws whether a fault with a rate per mille happens now. It is false outside a storm.
 func (r *run) injectFault(rate int) bool {
 	return r.faultsActive && r.o.Faults == Storm && r.rng.IntN(1000) < rate
 }

@@ -40,7 +40,7 @@ func mustPass(t *testing.T, seed uint64) Result {
 	return r
 }
 
-// runSeeds runs the seeds from first on while more says so.
+// runSeeds runs the seeds from first on while keepGoing returns true.
 func runSeeds(t *testing.T, first uint64, keepGoing func(runs uint64) bool) (sum Counts) {
 	var runs, events uint64
 	defer func() { t.Logf("%d seeds from %d passed: %d events, %+v", runs, first, events, sum) }()
@@ -63,7 +63,7 @@ func TestFixedSeeds(t *testing.T) {
 	}
 }
 
-// A wide transaction learned one partition count for each attempt, with growing pauses.
+// A transaction on many partitions must finish although the partition count changes twice.
 func TestWideTransactionFinishesDuringTwoSplits(t *testing.T) { mustPass(t, 7027299231281192) }
 
 func TestSameSeedSameTrace(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 // request is one transmission of an operation.
 type request struct {
 	op         *op
-	isRetry    bool // an earlier transmission may have taken effect, or may yet
-	deadline   int64
+	isRetry    bool  // An earlier transmission may have taken effect, or may yet.
+	deadline   int64 // The request must have its locks by this time.
 	answer     func(reply)
-	clientLeft *bool // its client has stopped waiting
-	epoch      int32 // when it has asked Admits
+	clientLeft *bool // It becomes true when the client stops waiting.
+	epoch      int32 // This is reply.epoch as of the latest attempt at admission.
 }
 
 // serve handles a client's request as a server does.
@@ -94,7 +94,7 @@ func (p *primary) executeAdmitted(q *request) {
 		}, func(txn.Outcome) {})
 	case q.op.keysUnknown:
 		p.answerRead(q, q.epoch, false)
-	case p.o.LateReads && p.oneIn(2): // as in a lane
+	case p.o.LateReads && p.oneIn(2): // as in a server's read lane
 		admitted := p.Now()
 		p.afterUnpaused(p.upTo(4*p.o.Latency), func() {
 			hash := p.keyHashes[q.op.reads[0]]
@@ -148,10 +148,10 @@ type transaction struct {
 	began int64
 	reply reply
 
-	// The following belong to the present attempt.
+	// Divide resets the following fields for each attempt.
 	evaluated  bool
 	seen       []int32
-	laterReads [][]int32 // the keys of each round of further reads
+	laterReads [][]int32 // It holds the keys of each remaining round of reads.
 }
 
 func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {

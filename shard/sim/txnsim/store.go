@@ -10,18 +10,18 @@ import (
 
 // store is the data of a replica.
 type store struct {
-	values   []int32 // the version of each key
-	slots    map[uint32][]byte
-	receipts map[int32]reply // by operation
+	values   []int32           // values[key] is an index in history.versions.
+	slots    map[uint32][]byte // These are the transaction records; slot 0 is the directory.
+	receipts map[int32]reply   // It maps an op.id to its reply, so that a retry has no effect.
 }
 
 // mutation is an entry of the log.
 type mutation struct {
 	timestamp      int64
-	partitionCount int32   // of partitions, from this mutation on
-	effects        []int32 // versions
-	records        []txn.Record
-	op             *op // nil: no receipt
+	partitionCount int32        // The table has this count from this mutation on.
+	effects        []int32      // These versions become the values of their keys.
+	records        []txn.Record // A record without content deletes its slot.
+	op             *op          // Unless it is nil, reply is stored as its receipt.
 	reply          reply
 }
 
@@ -60,8 +60,9 @@ func (s *store) read(keys []int32) (versions []int32) {
 	return versions
 }
 
-// evaluateWrites evaluates writes, which are triples of an operation, the index of its change, and the
-// version that it has read or blind. An effect replaces the whole list, so a lost update shows.
+// evaluateWrites returns the new version for each write. A write is a triple: an operation, the
+// index of its change, and the version that it has read or blindWrite. An effect replaces the whole
+// list, so a lost update shows.
 func (s *store) evaluateWrites(h *history, writes []int32) (versions []int32) {
 	for w := range slices.Chunk(writes, 3) {
 		o, base := h.ops[w[0]], w[2]
