@@ -95,8 +95,8 @@ func StoredKey(layout string, key, field []byte) (hashKey, sortKey []byte) {
 	return hashKey, keystore.AppendSortKey(nil, hashKey, key, field)
 }
 
-// ActsOnRedisKey is IsRedisKey, except that without flags a name that no Redis key has stands for
-// the stored records under it, if there are any. A range has bounds in place of sort keys.
+// ActsOnRedisKey is IsRedisKey with one exception: without flags, if no Redis key has the name but
+// stored records do, the command acts on those. A range has bounds in place of sort keys.
 func ActsOnRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKey []byte, sortKeys [][]byte, bounds ...[]byte) (bool, error) {
 	if is := IsRedisKey(c, t.RedisLayout(), hashKey, slices.Concat(sortKeys, bounds)...); !is || wantsRedis(c) {
 		return is, nil
@@ -170,8 +170,8 @@ func withRemedy(err error) error {
 	return fmt.Errorf("%w: `hash_scan` shows it, and a Redis client can change it; %s", err, raw)
 }
 
-// isMissingForType reports whether an error means that the key's type has no such record: a field of a
-// string, or the string of a collection.
+// isMissingForType reports whether an error means that the key's type has no such record: a field
+// of a string, or the string of a collection.
 func isMissingForType(c *cli.Call, err error) bool {
 	var wrong *redisrecords.WrongType
 	return !wantsRedis(c) && errors.As(err, &wrong) && (wrong.Has == redisrecords.String || wrong.Want == redisrecords.String)

@@ -30,6 +30,7 @@ type changeLine struct {
 	redisFields
 }
 
+// ChangesCommand returns the command that prints the change feed of a table.
 func ChangesCommand(s *cli.Shell) *cobra.Command {
 	var tokenFile, hashKey, prefix string
 	var count int

@@ -19,8 +19,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// ConvertCommands turn keys and values into their stored form and back, without asking anybody but for the partition
-// count of the table in use.
+// ConvertCommands returns the commands that convert keys and values to and from their stored form.
+// Only hash and partition_index contact the cluster, for the configuration of the current table.
 func ConvertCommands(s *cli.Shell) []*cobra.Command {
 	var version int
 	decodeValue := s.Command(cli.GroupOffline, "rdb_value_hex2str <value_in_hex>", "decode a stored value", func(c *cli.Call, args []string) error {
@@ -45,6 +45,8 @@ func ConvertCommands(s *cli.Shell) []*cobra.Command {
 	)
 }
 
+// printKeyHash prints the hash of a hash key and a sort key, and their partition if a table is in
+// use.
 func printKeyHash(c *cli.Call, words ...string) error {
 	b, err := c.AllBytes(words, 1, cli.HashKey, cli.SortKey)
 	if err != nil {
@@ -115,8 +117,8 @@ func decodeStoredKey(c *cli.Call, args []string) error {
 	return c.Out.Object(fmt.Sprintf("hash_key: %s\nsort_key: %s", c.Quoted(cli.HashKey, h), c.Quoted(cli.SortKey, k)), "hash_key", c.Shown(cli.HashKey, h), "sort_key", c.Shown(cli.SortKey, k))
 }
 
-// decodeStoredValue takes a stored value apart: u32 expiry; in layouts 1 and 2 a u64 of timestamp, cluster and
-// deletion mark; in layout 2 a byte 0x82 in front.
+// decodeStoredValue prints the parts of a stored value. Its header is a u32 expiry. Formats 1 and 2
+// add a u64 of timestamp, cluster and deletion mark, and format 2 begins with the byte 0x82.
 func decodeStoredValue(c *cli.Call, arg string, version int) error {
 	raw, err := parseHex(arg)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// tableCopy is one run of copy_data.
+// tableCopy is one run of copy_data. The partitions are copied concurrently and share it, so only
+// the counters and the synchronized fields change while it runs.
 type tableCopy struct {
 	call   *cli.Call
 	flags  CopyFlags
@@ -29,11 +30,14 @@ type tableCopy struct {
 	target wholekey.Target
 	bar    *progress.Bar
 
-	records, keys, scripts atomic.Int64 // written
-	existed, leftOut       atomic.Int64 // records and keys
+	// These count the written items. A Redis key that is written whole counts only in keys.
+	records, keys, scripts atomic.Int64
+	// existed counts the records and keys that --no_overwrite has skipped. leftOut counts those
+	// that could not be copied, and each unreadable range as one; any makes the command fail.
+	existed, leftOut atomic.Int64
 
-	methodNotice sync.Once
-	mu           sync.Mutex // of the error output
+	methodNotice sync.Once  // It prints the warning of writeMethod.
+	mu           sync.Mutex // It serializes the notices on the error output.
 }
 
 func (j *tableCopy) run() error {
@@ -76,7 +80,7 @@ func (j *tableCopy) notice(format string, args ...any) {
 	fmt.Fprintf(j.call.Opt.Err, format+"\n", args...)
 }
 
-// maxLeftOutNotices is the number of records and keys that are named when they are left out.
+// maxLeftOutNotices bounds the records and keys that are named when they are left out.
 const maxLeftOutNotices = 100
 
 func (j *tableCopy) leaveOut(subject, why string) error {
@@ -106,7 +110,7 @@ func (j *tableCopy) leaveOutGap(g clientlib.Gap) {
 	j.notice("left out: the records between %s and %s: they are unreadable", name(g.After, "the start"), name(g.Before, "the end"))
 }
 
-// writeMethod returns the target's method, and warns once if it is not atomic.
+// writeMethod returns the way in which the target accepts keys, and warns once if it is not atomic.
 func (j *tableCopy) writeMethod(ctx context.Context) (wholekey.Method, error) {
 	m, err := j.target.Method(ctx)
 	if err == nil && m != wholekey.Atomic {
@@ -141,13 +145,14 @@ func (j *tableCopy) report(err error) error {
 	return errors.Join(j.call.Out.Object(text, fields...), err)
 }
 
-// partitionCopy copies one partition.
+// partitionCopy copies one partition. All its writes have ended when run returns.
 type partitionCopy struct {
 	*tableCopy
-	ctx         context.Context
-	writer      *wholekey.Writer
-	native      recordBatch
-	scriptLoads errgroup.Group // scripts, of which EVAL may have stored many
+	ctx    context.Context
+	writer *wholekey.Writer // It writes whole Redis keys.
+	native recordBatch      // It collects the records that are copied one by one.
+	// scriptLoads copies scripts concurrently, because EVAL may have stored many.
+	scriptLoads errgroup.Group
 }
 
 func (p *partitionCopy) run(scan *wholekey.Scan, part int) error {

@@ -18,7 +18,8 @@ import (
 	"pegasus/netcore/units"
 )
 
-// Flags of get and set for values that are files rather than words.
+// FlagRaw selects stored records instead of Redis keys, and makes get print the bare value.
+// FlagStdin makes set read the value from standard input.
 const (
 	FlagRaw   = "raw"
 	FlagStdin = "stdin"
@@ -27,6 +28,7 @@ const (
 // FlagTTL is the time to live of set and multi_set.
 const FlagTTL = "ttl"
 
+// DataCommands returns the commands that read and write the records of one hash key.
 func DataCommands(s *cli.Shell) []*cobra.Command {
 	get := s.Command(cli.GroupData, "get <hash_key> [sort_key]", "read a record", get)
 	get.Flags().Bool(FlagRaw, false, "print only the bytes of the value, and prefer the stored record to a Redis key")
@@ -40,7 +42,7 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 	redisFlag(get, redisFlagUsage)
 	checkArgs := set.Args
 	set.Args = func(cmd *cobra.Command, args []string) error {
-		if piped, _ := cmd.Flags().GetBool(FlagStdin); piped { // false for a flag that is not there
+		if piped, _ := cmd.Flags().GetBool(FlagStdin); piped { // false for a command without the flag
 			args = InsertStdinPlaceholder([]string{"--" + FlagStdin}, args)
 		}
 		return checkArgs(cmd, args)
@@ -69,7 +71,7 @@ func parseKey(c *cli.Call, args []string) (h, k []byte, err error) {
 	return b[0], b[1], nil
 }
 
-// keyAndBounds reads a hash key and sort keys, n in all. Those that are left out are empty.
+// keyAndBounds parses a hash key and sort keys, n in all. Omitted ones are empty.
 func keyAndBounds(c *cli.Call, args []string, n int) ([][]byte, error) {
 	b, err := c.AllBytes(args, 1, cli.HashKey, cli.SortKey)
 	return append(b, make([][]byte, n-len(args))...), err
@@ -90,7 +92,7 @@ func get(c *cli.Call, args []string) error {
 	return c.Out.Object(c.Quoted(cli.Value, v), "value", c.Shown(cli.Value, v))
 }
 
-// printRaw prints a value as it is. On a terminal the prompt then begins a line of its own.
+// printRaw prints a value unescaped. On a terminal it adds a newline, so the prompt starts a line.
 func printRaw(c *cli.Call, v []byte) error {
 	if c.Opt.Terminal && c.Out.W == c.Opt.Out {
 		v = append(v, '\n')
@@ -133,7 +135,7 @@ func set(c *cli.Call, args []string) error {
 	})
 }
 
-// maxStdinBytes bounds what is read of standard input: no server takes a request of this size.
+// maxStdinBytes bounds a value from standard input. No server accepts a request of this size.
 const maxStdinBytes = 64 << 20
 
 func readStdinValue(c *cli.Call) ([]byte, error) {
@@ -321,17 +323,18 @@ func multiGetSortKeys(c *cli.Call, args []string) error {
 	return rangeGet(c, &rangeRead{hashKey: h, limit: -1, o: clientlib.MultiGetOptions{NoValue: true}})
 }
 
-// rangeRead is what is read of a hash key: some sort keys, or a range. A negative limit is none.
+// rangeRead selects the records of a hash key that rangeGet prints.
 type rangeRead struct {
-	hashKey     []byte
-	sortKeys    [][]byte
+	hashKey  []byte
+	sortKeys [][]byte // If it is empty, the range from start to stop is read.
+	// An empty bound is open. rangeGet narrows the bounds and adjusts o as it reads on.
 	start, stop []byte
 	o           clientlib.MultiGetOptions
-	limit       int
+	limit       int // It bounds the number of records, unless it is negative.
 }
 
-// rangeGet prints records of one hash key. Where the server stops at a limit of its own it is asked on behind the last
-// record, until there are no more or as many as wanted.
+// rangeGet prints records of one hash key. If the server truncates a range at its own limit, the
+// next request continues after the last record, until the range or r.limit is exhausted.
 func rangeGet(c *cli.Call, r *rangeRead) error {
 	if len(r.start) == 0 {
 		r.o.StartInclusive = true
@@ -346,7 +349,7 @@ func rangeGet(c *cli.Call, r *rangeRead) error {
 			if err != nil {
 				return err
 			}
-			// From the end or not, a batch is in ascending order.
+			// A batch is in ascending order, even in a reverse read.
 			if r.o.Reverse {
 				rows = append(batch, rows...)
 			} else {
@@ -371,7 +374,7 @@ func (r *rangeRead) read(ctx context.Context, t records) ([]*clientlib.KeyValue,
 	return t.MultiGetRangeOpt(ctx, r.hashKey, r.start, r.stop, &r.o)
 }
 
-// printRows prints records of one hash key: `"sort" => "value"` for people.
+// printRows prints records of one hash key, as JSON or as lines of `"sort" => "value"`.
 func printRows(c *cli.Call, rows []*clientlib.KeyValue, noValue, more bool) error {
 	if c.Out.JSON {
 		var d report.Doc

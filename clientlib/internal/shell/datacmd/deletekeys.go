@@ -15,9 +15,9 @@ import (
 
 const rawDeletion = "delete record by record, even if that tears Redis keys"
 
-// deleteWholeKeys deletes the Redis keys and native records that feed gives to an Assembler. It calls
-// each with their records, before they are gone. The servers remove the remains of large keys and
-// their due entries.
+// deleteWholeKeys deletes the Redis keys and native records that feed gives to an Assembler. It
+// calls each with their records before it deletes them. The servers remove the remains of large
+// keys and their due entries.
 func deleteWholeKeys(ctx context.Context, c *cli.Call, target *wholekey.Target, each func(*clientlib.Record) error,
 	feed func(*wholekey.Assembler) error) error {
 	writer := target.NewWriter(ctx, wholekey.WriterOptions{InFlight: Writers})
@@ -45,8 +45,8 @@ func deleteWholeKeys(ctx context.Context, c *cli.Call, target *wholekey.Target, 
 	return cmp.Or(err, writer.Close())
 }
 
-// needsDeletionByKey reports whether deleting the selection record by record would tear Redis keys.
-// It fails if the filters would.
+// needsDeletionByKey reports whether deleting the selection record by record would tear Redis keys,
+// that is, leave them partly deleted. It fails if the filters would.
 func (s *keySource) needsDeletionByKey(c *cli.Call) (bool, error) {
 	if s.splitsKeys() {
 		return false, s.refuseCollections(c, "filters on sort keys or values")
@@ -76,8 +76,8 @@ func (s *keySource) deleteKeys(c *cli.Call, bar *progress.Bar) error {
 	})
 }
 
-// chooseRangeDeleter returns a function like deleteRange that tears no Redis key, or fails if the range
-// would.
+// chooseRangeDeleter returns a function like deleteRange that leaves no Redis key partly deleted,
+// or fails if the range would.
 func chooseRangeDeleter(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]byte) error) (int, error), error) {
 	t, err := c.Open(c.Ctx)
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 type keySource struct {
 	table    *clientlib.Table
 	request  sweep.Request
-	parts    []int
-	parallel int
+	parts    []int // These are the indexes of the selected partitions.
+	parallel int   // It bounds the concurrent partitions; 0 or less means sweep.Parallel.
 }
 
 // splitsKeys reports whether a filter may pass only some records of a key.
@@ -46,8 +46,8 @@ func (s *keySource) eachPartition(ctx context.Context, f func(ctx context.Contex
 	return group.Wait()
 }
 
-// describeRedisContent describes the reason to treat the selection as Redis keys, or is empty if it has
-// none of several records.
+// describeRedisContent returns the reason to treat the selection as Redis keys. It is empty if the
+// table has no layout and the selection has no Redis key of several records.
 func (s *keySource) describeRedisContent(c *cli.Call) (string, error) {
 	if layout := s.table.RedisLayout(); layout != "" {
 		return fmt.Sprintf("table %s has %s=%s", s.table.Name(), proto.EnvRedisLayout, layout), nil
@@ -108,12 +108,13 @@ func (s *keySource) newScan(ctx context.Context) (*wholekey.Scan, error) {
 	return scan, nil
 }
 
-// isVisibleToRedis reports whether the Redis clients of a table find a key where its records are.
+// isVisibleToRedis reports whether a key is stored under the hash key at which the table's Redis
+// clients look for it.
 func isVisibleToRedis(t *clientlib.Table, k *wholekey.Key) bool {
 	return bytes.Equal(k.HashKey, keystore.LayoutNamed(t.RedisLayout()).HashKey(k.Name))
 }
 
-// recordBatch collects records for a function that takes many.
+// recordBatch collects records, and passes them to write when it has size of them or is flushed.
 type recordBatch struct {
 	size  int
 	write func([]*clientlib.Record) error

@@ -24,13 +24,15 @@ func wantsRedis(c *cli.Call) bool {
 	return on
 }
 
-// redisView is the way in which a scan shows the Redis keys of a table. Text is by key if the table
-// has a layout. JSON, which scripts read, only gains fields unless FlagRedis is given.
+// redisView decides how a scan or a change feed shows the Redis keys of a table. A scan's text is
+// by key if the table has a layout. JSON, which scripts read, only gains fields unless FlagRedis is
+// given.
 type redisView struct {
-	layout    string
-	annotates bool // JSON has the Redis fields
-	byKey     bool // filters apply to keys and elements, and internal records are hidden
-	filters   sweep.Filters
+	layout    string // It is empty if the table has no Redis layout.
+	annotates bool   // The output names the Redis key and element of each record.
+	byKey     bool   // Filters apply to keys and elements, and internal records are hidden.
+	// filters holds the scan's key filters if byKey is set, because servers cannot apply them then.
+	filters sweep.Filters
 	// selects, unless nil, limits the view by key to some keys or elements.
 	selects func(rediskey.Record) bool
 }
@@ -113,7 +115,7 @@ func changeViewOf(c *cli.Call, t *clientlib.Table, o *clientlib.ChangesOptions) 
 	return v
 }
 
-// parseChange interprets a change, and reports whether it is part of the view.
+// parseChange maps a change to its Redis key, and reports whether it is part of the view.
 func (v *redisView) parseChange(change *clientlib.Change) (k rediskey.Record, shown bool) {
 	if v.annotates {
 		k = rediskey.OfChange(v.layout, change)
@@ -174,13 +176,15 @@ func (v *redisView) describe(c *cli.Call, r *clientlib.Record, noValue bool) (te
 // keyCounter counts the Redis keys in the records of a partition, which it gets in order.
 type keyCounter struct {
 	keys int64
-	// The records of keys with a hash tag lie between those of the key that is the tag.
+	// The records of keys with a hash tag lie between those of the key that is the tag, so the
+	// last key of each kind is tracked.
 	lastPlain, lastTagged countedKey
 }
 
+// countedKey is the Redis key of the previous record.
 type countedKey struct {
 	name string
-	seen bool
+	seen bool // It is false before the first key, whose name may be empty.
 	// needsHead means that a head without a type takes the key out of the count.
 	needsHead bool
 }
