@@ -60,10 +60,15 @@ const (
 )
 
 var opNames = [numOps]string{
-	"live", "write", "kill", "start", "boot", "pause", "resume", "cut", "heal", "catch", "double", "release", "forget", "stick-log",
-	"stick-ballot", "unstick", "hand-over", "remove", "log-fails", "flush", "deaf", "hear", "refuse", "miss", "invite", "pass",
-	"close", "use", "move", "salvage", "fill", "scratch", "unmount", "mount", "discard", "snapshot", "roll-back", "lose-log",
-	"finalize",
+	RunFor: "live", Propose: "write", Kill: "kill", Start: "start", Reboot: "boot", Pause: "pause",
+	Resume: "resume", Cut: "cut", Heal: "heal", Delay: "catch", Duplicate: "double",
+	DeliverDelayed: "release", DropDelayed: "forget", StallLog: "stick-log",
+	StallBallot: "stick-ballot", HealDisks: "unstick", HandOver: "hand-over", Remove: "remove",
+	FailLog: "log-fails", Flush: "flush", PauseMeta: "deaf", ResumeMeta: "hear",
+	RefuseAsk: "refuse", FalseDeath: "miss", Invite: "invite", StopDelaying: "pass", Close: "close",
+	UseStore: "use", Move: "move", Salvage: "salvage", FillDisk: "fill", FailTaskStep: "scratch",
+	Unmount: "unmount", Mount: "mount", Discard: "discard", Snapshot: "snapshot",
+	RollBack: "roll-back", LoseLog: "lose-log", Finalize: "finalize",
 }
 
 // Step is an operation with all its arguments, so equal steps give an equal history. A is -1 for
