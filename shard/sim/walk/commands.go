@@ -209,9 +209,6 @@ func (c *Cluster) runNodeCommand(w *commandArgs) bool {
 	case "learner": // learner a d: meta proposes to a that d learn
 		c.node(w.nodes[1])
 		n.handleEvent(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(w.nodes[1])})
-	case "remove": // remove a b: meta proposes to a that b leave
-		c.node(w.nodes[1])
-		n.handleEvent(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(w.nodes[1])})
 	case "flush": // flush a [gc]: the store is durable; gc: the log forgets what the store has
 		log := n.log
 		n.flush()
