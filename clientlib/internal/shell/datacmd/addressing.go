@@ -39,14 +39,14 @@ type records interface {
 		o *clientlib.CheckAndMutateOptions) (*clientlib.CheckAndMutateResult, error)
 }
 
-const redisFlagUsage = `take a Redis key and a hash field, or "" for the key itself; the default if the table has a layout`
+const redisFlagUsage = `take a Redis key and a hash field, or "" for the key itself; the default unless the layout is none`
 
 // AddKeyFlags gives data commands --redis and --raw, and returns them.
 func AddKeyFlags(commands ...*cobra.Command) []*cobra.Command {
 	for _, cmd := range commands {
 		redisFlag(cmd, redisFlagUsage)
 		if cmd.Flags().Lookup(FlagRaw) == nil {
-			cmd.Flags().Bool(FlagRaw, false, "take the keys of stored records, also if the table has a Redis layout")
+			cmd.Flags().Bool(FlagRaw, false, "take the keys of stored records, in any layout")
 		}
 		cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 			if c := (&cli.Call{Cmd: cmd}); wantsRedis(c) && wantsRaw(c) {

@@ -38,8 +38,8 @@ type redisView struct {
 }
 
 func viewFlags(cmd *cobra.Command) {
-	redisFlag(cmd, "show and filter Redis keys and their elements; the default for text if the table has a layout")
-	cmd.Flags().Bool(FlagRaw, false, "show the stored records of a table with a Redis layout")
+	redisFlag(cmd, "show and filter Redis keys and their elements; the default for text unless the layout is none")
+	cmd.Flags().Bool(FlagRaw, false, "show the stored records, in any layout")
 	cmd.MarkFlagsMutuallyExclusive(FlagRedis, FlagRaw)
 }
 
