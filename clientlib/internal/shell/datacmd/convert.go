@@ -128,8 +128,11 @@ func decodeStoredValue(c *cli.Call, arg string, version int) error {
 	if header == 0 {
 		return cli.Usagef("data_version %d: want 0, 1 or 2", version)
 	}
-	if len(raw) < header || version == 2 && raw[0] != 0x82 {
+	if len(raw) < header {
 		return cli.Usagef("%q is not a value of format %d: it has only %d bytes", arg, version, len(raw))
+	}
+	if version == 2 && raw[0] != 0x82 {
+		return cli.Usagef("%q is not a value of format 2: it does not begin with 82", arg)
 	}
 	user := raw[header:]
 	if version == 2 {

@@ -22,7 +22,12 @@ func deleteWholeKeys(ctx context.Context, c *cli.Call, target *wholekey.Target, 
 	feed func(*wholekey.Assembler) error) error {
 	writer := target.NewWriter(ctx, wholekey.WriterOptions{InFlight: Writers})
 	batch := recordBatch{size: 500, write: func(rows []*clientlib.Record) error { return removeAll(c, target.Table, rows) }}
-	native := func(r *clientlib.Record) error { return cmp.Or(each(r), batch.add(r)) }
+	native := func(r *clientlib.Record) error {
+		if err := each(r); err != nil {
+			return err
+		}
+		return batch.add(r)
+	}
 	err := feed(&wholekey.Assembler{Native: native, Script: native, Key: func(k *wholekey.Key) error {
 		if method, err := target.Method(ctx); err != nil {
 			return err
