@@ -11,8 +11,8 @@ import (
 // Access describes a request that takes no lock, but must respect those of transactions. A
 // transaction within the partition is such a request too.
 type Access struct {
-	// Locks has each hash once. If it is empty, the request uses the whole partition, or with NoKeys
-	// no part of it.
+	// Locks has each hash once. If it is empty, the request uses the whole partition, or with
+	// NoKeys no part of it.
 	Locks  []Lock
 	NoKeys bool
 	// Read marks a read of single hash keys. It waits only for the intents that it finds.
@@ -27,7 +27,7 @@ type Access struct {
 	Age time.Duration
 }
 
-func (a *Access) whole() bool { return len(a.Locks) == 0 && !a.NoKeys }
+func (a *Access) usesWholePartition() bool { return len(a.Locks) == 0 && !a.NoKeys }
 
 // Verdict ends the wait of a request.
 type Verdict uint8
@@ -39,81 +39,81 @@ const (
 	Proceed Verdict = iota
 	// AskAgain means that the Partition has loaded its records, or is closed.
 	AskAgain
-	// GiveUp means that the deadline has passed, that too many requests wait, or that the lock of the
-	// whole partition would have to wait for an intent in doubt.
+	// GiveUp means that the deadline has passed, that too many requests wait, or that the lock of
+	// the whole partition would have to wait for an intent in doubt.
 	GiveUp
 )
 
 // waiter is a request that waits for transactions.
 type waiter struct {
-	claim           claim // of a write
-	intents         int   // that a read waits for
-	needs           func(effects []byte) bool
-	whole           bool // its claim holds back all later transactions
-	resume          func(Verdict)
-	since, deadline int64
+	claim             claim // of a write
+	pendingIntents    int   // that a read waits for
+	needs             func(effects []byte) bool
+	locksPartition    bool // its claim holds back all later transactions
+	resume            func(Verdict)
+	beganAt, deadline int64
 }
 
 // Admits reports whether a request may be executed now.
 func (p *Partition) Admits(a *Access) bool {
 	switch {
-	case p.state != serving:
+	case p.state != stateServing:
 		return false
 	case a.Read:
-		return len(p.intentsBefore(a)) == 0 || plantedbug.Is(ReadsIgnoreIntents)
-	case a.Follows && p.locks.clients[a.Client] != nil && !plantedbug.Is(OvertakeWaitingWrites):
+		return len(p.branchesBlockingRead(a)) == 0 || plantedbug.Is(ReadsIgnoreIntents)
+	case a.Follows && p.locks.byClient[a.Client] != nil && !plantedbug.Is(OvertakeWaitingWrites):
 		return false
-	case a.whole():
-		return p.locks.whole.admits(true) || plantedbug.Is(UnknownKeysIgnoreLocks)
+	case a.usesWholePartition():
+		return p.locks.wholePartition.admits(true) || plantedbug.Is(UnknownKeysIgnoreLocks)
 	}
 	return p.locks.admits(a.Locks) || plantedbug.Is(WritesIgnoreLocks)
 }
 
-// intentsBefore returns the intents that a read must wait for, some of them more than once.
-func (p *Partition) intentsBefore(a *Access) (list []*holding) {
+// branchesBlockingRead returns the intents that a read must wait for, some of them more than once.
+func (p *Partition) branchesBlockingRead(a *Access) (list []*branch) {
 	for _, l := range a.Locks {
-		if h := p.locks.writer(l.Hash); h != nil && h.blocksReads() {
-			list = append(list, h)
+		if b := p.locks.exclusiveHolder(l.Hash); b != nil && b.blocksReads() {
+			list = append(list, b)
 		}
 	}
-	if a.whole() {
-		for _, h := range p.holdingList {
-			if h.blocksReads() {
-				list = append(list, h)
+	if a.usesWholePartition() {
+		for _, b := range p.branchList {
+			if b.blocksReads() {
+				list = append(list, b)
 			}
 		}
 	}
-	return slices.DeleteFunc(list, func(h *holding) bool { return h.inDoubt && a.Needs != nil && !a.Needs(h.effects) })
+	return slices.DeleteFunc(list, func(b *branch) bool { return b.inDoubt && a.Needs != nil && !a.Needs(b.effects) })
 }
 
 // Awaited returns the intents in doubt for which a read would wait.
 func (p *Partition) Awaited(a *Access) (list []Doubt) {
-	for _, h := range p.intentsBefore(a) {
-		if h.inDoubt {
-			list = append(list, h.doubt(p.host.Now()))
+	for _, b := range p.branchesBlockingRead(a) {
+		if b.inDoubt {
+			list = append(list, b.doubt(p.host.Now()))
 		}
 	}
 	return list
 }
 
-// checkDoubt marks an intent that has waited long for its outcome, and lets the reads go on that do
-// not need it.
-func (p *Partition) checkDoubt(h *holding, now int64) {
-	if h.inDoubt || h.stage != prepared || h.doubt(now).Age < doubtAfter {
+// markIfInDoubt marks an intent that has waited long for its outcome, and lets the reads go on that
+// do not need it.
+func (p *Partition) markIfInDoubt(b *branch, now int64) {
+	if b.inDoubt || b.stage != stagePrepared || b.doubt(now).Age < inDoubtAge {
 		return
 	}
-	h.inDoubt = true
-	p.doubts++
-	for _, w := range take(&h.readers) {
-		if w.resume != nil && w.needs != nil && !w.needs(h.effects) {
+	b.inDoubt = true
+	p.inDoubtCount++
+	for _, w := range takeAll(&b.blockedReads) {
+		if w.resume != nil && w.needs != nil && !w.needs(b.effects) {
 			p.unblockRead(w)
 		} else {
-			h.readers = append(h.readers, w)
+			b.blockedReads = append(b.blockedReads, w)
 		}
 	}
 }
 
-func take[T any](list *[]T) (taken []T) {
+func takeAll[T any](list *[]T) (taken []T) {
 	taken, *list = *list, nil
 	return taken
 }
@@ -122,10 +122,10 @@ func take[T any](list *[]T) (taken []T) {
 // caller's own locks. A write that avoids them needs no other admission. ok is false if there are
 // more than a limit, or if they are not known yet.
 func (p *Partition) LockedHashes(own []Lock, limit int) (hashes []uint64, ok bool) {
-	if p.state != serving || len(p.locks.hashes) > limit {
+	if p.state != stateServing || len(p.locks.byHash) > limit {
 		return nil, false
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.locks.hashes)), func(hash uint64) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.locks.byHash)), func(hash uint64) bool {
 		return slices.Contains(own, Lock{Hash: hash, Write: true})
 	}), true
 }
@@ -133,36 +133,36 @@ func (p *Partition) LockedHashes(own []Lock, limit int) (hashes []uint64, ok boo
 // Wait calls resume once for a request that Admits has just refused, possibly before it returns.
 // The deadline is a time of the host's clock.
 func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
-	whole := !a.Read && a.whole()
-	if p.state == closed || p.waiting >= MaxActive || whole && (p.doubts > 0 || plantedbug.Is(PublishNeedsIdle)) {
+	whole := !a.Read && a.usesWholePartition()
+	if p.state == stateClosed || p.activeWaiters >= MaxActive || whole && (p.inDoubtCount > 0 || plantedbug.Is(PublishNeedsIdle)) {
 		resume(GiveUp)
 		return
 	}
-	w := &waiter{needs: a.Needs, whole: whole, resume: resume, since: p.host.Now(), deadline: deadline}
+	w := &waiter{needs: a.Needs, locksPartition: whole, resume: resume, beganAt: p.host.Now(), deadline: deadline}
 	p.waiters = append(p.waiters, w)
-	p.waiting++
-	p.busy++
+	p.activeWaiters++
+	p.blockers++
 	p.startTicking()
 	switch {
-	case p.state == loading:
+	case p.state == stateLoading:
 	case a.Read:
-		for _, h := range p.intentsBefore(a) {
-			w.intents++
-			h.readers = append(h.readers, w)
+		for _, b := range p.branchesBlockingRead(a) {
+			w.pendingIntents++
+			b.blockedReads = append(b.blockedReads, w)
 		}
 	default:
 		p.locks.enqueue(&w.claim, a.Locks)
 		if whole {
-			w.claim.join(&p.locks.whole, true)
+			w.claim.join(&p.locks.wholePartition, true)
 		}
 		if a.Client != 0 {
-			w.claim.join(p.locks.queueOf(p.locks.clients, a.Client), a.Follows)
+			w.claim.join(p.locks.queueOf(p.locks.byClient, a.Client), a.Follows)
 		}
-		w.claim.granted = func() { p.endWait(w, Proceed) }
-		w.claim.since = w.since - int64(a.Age)
+		w.claim.onGranted = func() { p.endWait(w, Proceed) }
+		w.claim.clientBeganAt = w.beganAt - int64(a.Age)
 		if a.Age > 0 && !a.Follows {
-			w.claim.advance()
-			if w.claim.blocked == 0 {
+			w.claim.overtakeYounger()
+			if w.claim.blockedEntries == 0 {
 				p.endWait(w, Proceed)
 			}
 		}
@@ -170,7 +170,7 @@ func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 }
 
 func (p *Partition) unblockRead(w *waiter) {
-	if w.intents--; w.intents == 0 {
+	if w.pendingIntents--; w.pendingIntents == 0 {
 		p.endWait(w, Proceed)
 	}
 }
@@ -182,15 +182,15 @@ func (p *Partition) endWait(w *waiter, v Verdict) {
 	if resume == nil {
 		return
 	}
-	if p.state == closed {
+	if p.state == stateClosed {
 		v = AskAgain
 	}
 	if v != AskAgain {
-		p.countWait(w.since)
+		p.countWait(w.beganAt)
 	}
 	w.resume = nil
-	p.waiting--
-	p.busy--
+	p.activeWaiters--
+	p.blockers--
 	resume(v)
 	p.locks.release(&w.claim)
 }
@@ -199,7 +199,7 @@ func (p *Partition) endWait(w *waiter, v Verdict) {
 func (p *Partition) endWaits() {
 	waiters := slices.Clone(p.waiters)
 	for _, w := range waiters {
-		w.claim.granted = nil
+		w.claim.onGranted = nil
 	}
 	for _, w := range waiters {
 		p.endWait(w, AskAgain)
@@ -207,7 +207,7 @@ func (p *Partition) endWaits() {
 }
 
 func (p *Partition) checkWaiter(w *waiter, now int64) {
-	if w.resume != nil && (now >= w.deadline || w.whole && p.doubts > 0) {
+	if w.resume != nil && (now >= w.deadline || w.locksPartition && p.inDoubtCount > 0) {
 		p.stats.Timeouts++
 		p.endWait(w, GiveUp)
 	}

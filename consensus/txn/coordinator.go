@@ -9,10 +9,10 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// The pause between attempts doubles from firstPause to lastPause.
+// The pause between attempts doubles from minBackoff to maxBackoff.
 const (
-	firstPause = 2 * time.Millisecond
-	lastPause  = 100 * time.Millisecond
+	minBackoff = 2 * time.Millisecond
+	maxBackoff = 100 * time.Millisecond
 )
 
 // MaxLockRound bounds the requests for locks that a transaction has in flight, so that a host can
@@ -37,63 +37,63 @@ type coordinator struct {
 	Options
 	p       *Partition
 	t       Transaction
-	began   int64    // by the host's clock
+	beganAt int64    // by the host's clock
 	attempt *attempt // nil between attempts
-	pause   time.Duration
-	// ordered is set after a conflict: the locks are then requested one partition at a time.
-	ordered bool
-	// guarded makes reads wait for its locks; see expiry.go.
-	guarded bool
-	// decided means that the host has taken over the client's reply.
-	decided, ended bool
+	backoff time.Duration
+	// locksOneByOne is set after a conflict: the locks are then requested one partition at a time.
+	locksOneByOne bool
+	// guardsLocks makes reads wait for its locks; see expiry.go.
+	guardsLocks bool
+	// isDeciding means that the host has taken over the client's reply.
+	isDeciding, hasEnded bool
 }
 
 // attempt is a run of the protocol. It locks and prepares a partition at most once, so a delayed
-// message of one attempt cannot disturb the next. Its locks and its memory end in abort.
+// message of one attempt cannot disturb the next. Its locks and its memory end in endAttempt.
 type attempt struct {
-	id      ID
-	parts   []Part // in the order of locking
-	home    *Part
-	pending int   // requests that await their response
-	checked int64 // when they were last sent or probed
-	locked  bool  // it has got all its locks
-	results int   // bytes that are reserved for the results of the next evaluation
+	id              ID
+	parts           []Part // in the order of locking
+	home            *Part
+	pendingRequests int   // requests that await their response
+	checkedAt       int64 // when they were last sent or probed
+	hasAllLocks     bool  // it has got all its locks
+	resultBytes     int   // bytes that are reserved for the results of the next evaluation
 }
 
 // Begin starts a transaction.
 func (p *Partition) Begin(t Transaction, o Options) {
 	switch {
-	case p.state != serving:
+	case p.state != stateServing:
 		t.Fail(proto.ErrInvalidState)
-	case p.coordinating >= MaxActive:
+	case p.activeCoordinators >= MaxActive:
 		t.Fail(proto.ErrBusy)
 	default:
 		if !o.Extended {
 			o.Reservation = Reservation{}
 		}
-		c := &coordinator{Options: o, p: p, t: t, began: p.host.Now(), pause: firstPause}
+		c := &coordinator{Options: o, p: p, t: t, beganAt: p.host.Now(), backoff: minBackoff}
 		p.coordinators = append(p.coordinators, c)
-		p.coordinating++
+		p.activeCoordinators++
 		p.startTicking()
-		c.start()
+		c.startAttempt()
 	}
 }
 
-func (c *coordinator) start() {
+func (c *coordinator) startAttempt() {
 	p := c.p
-	if c.ended || c.endIfAbandoned() {
+	if c.hasEnded || c.endIfAbandoned() {
 		return
 	}
-	p.last.Serial++
-	a := &attempt{id: p.last}
-	c.guarded = c.Extended && (c.guarded || p.host.Now() < p.guardUntil)
-	c.attempt, p.running[a.id] = a, a
+	p.lastID.Serial++
+	a := &attempt{id: p.lastID}
+	c.guardsLocks = c.Extended && (c.guardsLocks || p.host.Now() < p.guardUntil)
+	c.attempt, p.attempts[a.id] = a, a
 	c.t.Divide(p.layout.snapshot(), func(parts []Part) {
 		if c.attempt != a {
 			return
 		}
-		slices.SortFunc(parts, func(x, y Part) int { return cmp.Compare(x.Range.rank(), y.Range.rank()) })
-		home := slices.IndexFunc(parts, func(part Part) bool { return part.Range == p.own })
+		slices.SortFunc(parts, func(x, y Part) int { return cmp.Compare(x.Range.lockOrder(), y.Range.lockOrder()) })
+		home := slices.IndexFunc(parts, func(part Part) bool { return part.Range == p.ownRange })
 		if home < 0 {
 			c.fail(proto.ErrParentPartitionMisused)
 			return
@@ -107,7 +107,7 @@ func (c *coordinator) start() {
 // have written the key again, and the transaction would undo the newer write. One that meets no
 // fault and no long wait goes on, like any other write whose client does not read the reply.
 func (c *coordinator) endIfAbandoned() bool {
-	waited := c.pause > firstPause || c.p.host.Now()-c.began >= askEvery
+	waited := c.backoff > minBackoff || c.p.host.Now()-c.beganAt >= checkInterval
 	if !waited || !c.t.Abandoned() || plantedbug.Is(OutliveClient) {
 		return false
 	}
@@ -121,7 +121,7 @@ func (c *coordinator) endIfAbandoned() bool {
 func (c *coordinator) lockFrom(a *attempt, from int) {
 	rest := a.parts[from:]
 	if len(rest) == 0 {
-		a.locked = true
+		a.hasAllLocks = true
 		if !c.endIfAbandoned() {
 			c.evaluate(a)
 		}
@@ -129,24 +129,24 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	}
 	// A deposed home would keep taking locks, each of which lasts until its participant asks.
 	if !c.p.host.Leased() && !plantedbug.Is(LockWithoutLease) {
-		c.restart(c.pause)
+		c.restart(c.backoff)
 		return
 	}
 	remote := len(rest)
-	if a.home.Range.rank() >= rest[0].Range.rank() {
+	if a.home.Range.lockOrder() >= rest[0].Range.lockOrder() {
 		remote--
 	}
 	now := c.p.host.Now()
-	wait, age := time.Duration(max(c.Deadline-now, 1)), c.Age+time.Duration(now-c.began)
-	if c.ordered || remote <= 1 || &rest[0] == a.home {
+	wait, age := time.Duration(max(c.Deadline-now, 1)), c.Age+time.Duration(now-c.beganAt)
+	if c.locksOneByOne || remote <= 1 || &rest[0] == a.home {
 		rest = rest[:1]
 	} else if !plantedbug.Is(WaitOutOfOrder) {
 		rest, wait = rest[:min(len(rest), MaxLockRound)], 0
 	}
-	c.round(a, rest, func(part *Part) *Request {
+	c.sendRound(a, rest, func(part *Part) *Request {
 		return &Request{
-			Kind: KindLock, Count: part.Range.Count, Home: c.p.own.Index, Locks: part.Locks, Wait: wait, Age: age, Payload: part.Reads,
-			Guard: c.guarded, Reservation: c.Reservation,
+			Kind: KindLock, Count: part.Range.Count, Home: c.p.ownRange.Index, Locks: part.Locks, Wait: wait, Age: age, Payload: part.Reads,
+			Guard: c.guardsLocks, Reservation: c.Reservation,
 		}
 	}, func() { c.lockFrom(a, from+len(rest)) })
 }
@@ -164,7 +164,7 @@ func (c *coordinator) evaluate(a *attempt) {
 		case c.p.host.Now() >= c.Deadline:
 			c.fail(proto.ErrBusy)
 		default:
-			c.round(a, a.parts, furtherRead, func() { c.evaluate(a) })
+			c.sendRound(a, a.parts, furtherReadRequest, func() { c.evaluate(a) })
 		}
 	})
 }
@@ -173,22 +173,22 @@ func (c *coordinator) evaluate(a *attempt) {
 // participants could otherwise send as much as the whole transaction may read.
 func (c *coordinator) reserveResult(r *Response) *Response {
 	switch a := c.attempt; {
-	case c.MaxResults > 0 && a.results+len(r.Result) > c.MaxResults:
+	case c.MaxResults > 0 && a.resultBytes+len(r.Result) > c.MaxResults:
 		return &Response{Status: Oversized}
 	case !c.p.host.Reserve(len(r.Result)):
-		return c.p.refusal(proto.ErrBusy)
+		return c.p.refusalResponse(proto.ErrBusy)
 	default:
-		a.results += len(r.Result)
+		a.resultBytes += len(r.Result)
 		return r
 	}
 }
 
 func (c *coordinator) releaseResults(a *attempt) {
-	c.p.host.Reserve(-a.results)
-	a.results = 0
+	c.p.host.Reserve(-a.resultBytes)
+	a.resultBytes = 0
 }
 
-func furtherRead(part *Part) *Request {
+func furtherReadRequest(part *Part) *Request {
 	reads := part.More
 	part.More, part.Result = nil, nil
 	if len(reads) == 0 {
@@ -197,12 +197,12 @@ func furtherRead(part *Part) *Request {
 	return &Request{Kind: KindRead, Token: part.token, Payload: reads}
 }
 
-// round sends each part its request, unless that is nil, and calls then if all of them succeed.
-func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Request, then func()) {
+// sendRound sends each part its request, unless that is nil, and calls then if all of them succeed.
+func (c *coordinator) sendRound(a *attempt, parts []Part, request func(*Part) *Request, then func()) {
 	p := c.p
-	a.pending, a.checked = 1, p.host.Now()
+	a.pendingRequests, a.checkedAt = 1, p.host.Now()
 	arrived := func() {
-		if a.pending--; a.pending == 0 && c.attempt == a {
+		if a.pendingRequests--; a.pendingRequests == 0 && c.attempt == a {
 			then()
 		}
 	}
@@ -213,16 +213,16 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 			continue
 		}
 		r.ID, r.Hash = a.id, uint64(part.Range.Index)
-		part.asked, part.pending = true, true
-		part.round++
-		a.pending++
+		part.needsAbort, part.awaitsResponse = true, true
+		part.requestCount++
+		a.pendingRequests++
 		done := func(resp *Response) {
-			part.pending = false
+			part.awaitsResponse = false
 			if resp.Status == Misrouted && resp.Count > 0 { // also after the attempt has ended
-				p.layout.learn(part.Range, resp.Count)
+				p.layout.learnCount(part.Range, resp.Count)
 			}
 			if c.attempt == a {
-				if c.accepts(part, r.Kind, resp) {
+				if c.handleResponse(part, r.Kind, resp) {
 					arrived()
 				}
 			} else if r.Kind == KindLock && resp.Status == OK && !plantedbug.Is(KeepLateGrants) {
@@ -239,8 +239,8 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 	arrived()
 }
 
-// accepts takes a response, and ends the attempt unless that is a success.
-func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
+// handleResponse takes a response, and ends the attempt unless that is a success.
+func (c *coordinator) handleResponse(part *Part, kind Kind, r *Response) bool {
 	p := c.p
 	if r.Status == OK && kind == KindPrepare && !p.tryObserve(r.Timestamp) {
 		r = &Response{Status: Skewed}
@@ -253,24 +253,24 @@ func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 		if kind == KindLock || kind == KindRead {
 			part.token, part.Result = r.Token, r.Result
 		}
-		part.asked = kind != KindConfirm
+		part.needsAbort = kind != KindConfirm
 		return true
 	case Conflict:
-		part.asked, c.ordered = false, true
+		part.needsAbort, c.locksOneByOne = false, true
 		c.restart(0)
 	case Misrouted:
 		// During a split many counts may be wrong, which a round of all parts corrects at once.
-		c.ordered, c.pause = false, firstPause
-		c.restart(c.pause)
+		c.locksOneByOne, c.backoff = false, minBackoff
+		c.restart(c.backoff)
 	case Refused:
 		c.fail(r.Err)
 	case Failed, Skewed, Oversized:
 		// An earlier request with the client's ID may have committed, so the receipts have a say.
-		c.abort()
+		c.endAttempt()
 		c.t.Reject(r)
-		c.decide(&Step{}, func(Outcome) {})
+		c.submitDecideStep(&Step{}, func(Outcome) {})
 	default:
-		c.restart(c.pause)
+		c.restart(c.backoff)
 	}
 	return false
 }
@@ -280,7 +280,7 @@ func (c *coordinator) prepare(a *attempt) {
 	writes := slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.Writes) > 0 })
 	var participants []Range
 	lifetime := c.lifetime()
-	c.round(a, a.parts, func(part *Part) *Request {
+	c.sendRound(a, a.parts, func(part *Part) *Request {
 		part.Result = nil
 		switch {
 		case part == a.home, !writes && plantedbug.Is(SkipConfirmation):
@@ -299,106 +299,106 @@ func (c *coordinator) commit(a *attempt, participants []Range) {
 	s := &Step{Payload: a.home.Writes}
 	writes := len(participants)+len(s.Payload) > 0
 	if writes && !c.precedesExpiry(a) {
-		c.guarded = true
+		c.guardsLocks = true
 		c.restart(0)
 		return
 	}
 	if len(participants) > 0 {
-		s.Records = p.slots.fill(decisionContent(a.id, participants))
+		s.Records = p.slots.allocate(encodeDecision(a.id, participants))
 	}
-	c.decide(s, func(o Outcome) {
+	c.submitDecideStep(s, func(o Outcome) {
 		if len(participants) > 0 {
-			p.slots.filled(s.Records, o == Executed)
+			p.slots.finishAllocation(s.Records, o == Executed)
 			if o == Executed {
 				p.stats.Commits++
 				for i := range a.parts {
-					a.parts[i].asked = &a.parts[i] == a.home
+					a.parts[i].needsAbort = &a.parts[i] == a.home
 				}
 				p.announce(p.addDecision(a.id, s.Records[0].Slot, participants))
 			}
 		}
 		if !writes {
-			p.keep(p.holdings[a.id])
+			p.reserveOrRelease(p.branches[a.id])
 		}
-		c.abort() // after a commit, only the home's locks are left
+		c.endAttempt() // after a commit, only the home's locks are left
 	})
 }
 
-func (c *coordinator) decide(s *Step, done func(Outcome)) {
-	s.Kind, s.Transaction, c.decided = Decide, c.t, true
+func (c *coordinator) submitDecideStep(s *Step, done func(Outcome)) {
+	s.Kind, s.Transaction, c.isDeciding = Decide, c.t, true
 	c.p.execute(s, func(o Outcome) {
 		done(o)
 		c.end()
 	})
 }
 
-// abort ends the attempt, if there is one, and releases its locks, intents and memory. A
+// endAttempt ends the attempt, if there is one, and releases its locks, intents and memory. A
 // participant that misses the message finds out by its query.
-func (c *coordinator) abort() {
+func (c *coordinator) endAttempt() {
 	p, a := c.p, c.attempt
 	if a == nil {
 		return
 	}
 	c.attempt = nil
-	delete(p.running, a.id)
+	delete(p.attempts, a.id)
 	if !plantedbug.Is(KeepResults) {
 		c.releaseResults(a)
 	}
 	for i := range a.parts {
-		if part := &a.parts[i]; part.asked && part != a.home {
+		if part := &a.parts[i]; part.needsAbort && part != a.home {
 			p.send(&Request{Kind: KindAbort, ID: a.id, Hash: uint64(part.Range.Index)}, nil)
 		}
 	}
-	if p.state != closed {
-		p.abort(p.holdings[a.id])
+	if p.state != stateClosed {
+		p.abortBranch(p.branches[a.id])
 	}
 }
 
-func (c *coordinator) restart(pause time.Duration) {
+func (c *coordinator) restart(delay time.Duration) {
 	p := c.p
-	if p.host.Now()+int64(pause) >= c.Deadline {
+	if p.host.Now()+int64(delay) >= c.Deadline {
 		c.fail(proto.ErrBusy)
 		return
 	}
-	c.abort()
+	c.endAttempt()
 	p.stats.Restarts++
-	if pause > 0 {
-		c.pause = min(2*pause, lastPause)
+	if delay > 0 {
+		c.backoff = min(2*delay, maxBackoff)
 	}
-	p.after(pause, c.start)
+	p.after(delay, c.startAttempt)
 }
 
 // fail answers the client with an error, unless the decision is on its way to the log.
 func (c *coordinator) fail(code proto.ErrCode) {
-	if c.ended || c.decided && !plantedbug.Is(AbortAfterDecision) {
+	if c.hasEnded || c.isDeciding && !plantedbug.Is(AbortAfterDecision) {
 		return
 	}
-	c.abort()
-	if !c.decided {
+	c.endAttempt()
+	if !c.isDeciding {
 		c.t.Fail(code)
 	}
 	c.end()
 }
 
 func (c *coordinator) end() {
-	c.ended, c.t = true, nil
-	c.p.coordinating--
+	c.hasEnded, c.t = true, nil
+	c.p.activeCoordinators--
 }
 
 // check probes the participants that have not responded for a while. Their primary may have stopped
 // answering, and the transaction would then keep its other locks long after the failover.
 func (c *coordinator) check(now int64) {
 	a := c.attempt
-	if a == nil || !a.locked && c.endIfAbandoned() || a.pending == 0 || now-a.checked < askEvery {
+	if a == nil || !a.hasAllLocks && c.endIfAbandoned() || a.pendingRequests == 0 || now-a.checkedAt < checkInterval {
 		return
 	}
-	a.checked = now
+	a.checkedAt = now
 	for i := range a.parts {
-		if part := &a.parts[i]; part.pending && part != a.home {
-			round := part.round
+		if part := &a.parts[i]; part.awaitsResponse && part != a.home {
+			round := part.requestCount
 			c.p.send(&Request{Kind: KindProbe, ID: a.id, Hash: uint64(part.Range.Index)}, func(r *Response) {
-				if r.Status == Missing && c.attempt == a && part.pending && part.round == round {
-					c.restart(c.pause)
+				if r.Status == Missing && c.attempt == a && part.awaitsResponse && part.requestCount == round {
+					c.restart(c.backoff)
 				}
 			})
 		}

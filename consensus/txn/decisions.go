@@ -8,11 +8,11 @@ import (
 
 // decision is a committed transaction at its home, until all participants have applied it.
 type decision struct {
-	id      ID
-	slots   []Record // the deletions of its records
-	pending []Range  // have not acknowledged it
-	// since and sent are times of the host's clock.
-	since, sent int64
+	id             ID
+	deletions      []Record // the deletions of its records
+	unacknowledged []Range  // have not acknowledged it
+	// createdAt and sent are times of the host's clock.
+	createdAt, announcedAt int64
 }
 
 func (p *Partition) addDecision(id ID, slot uint32, participants []Range) *decision {
@@ -20,36 +20,36 @@ func (p *Partition) addDecision(id ID, slot uint32, participants []Range) *decis
 	d := p.decisions[id]
 	if d == nil {
 		now := p.host.Now()
-		d = &decision{id: id, pending: participants, since: now, sent: now - askEvery}
+		d = &decision{id: id, unacknowledged: participants, createdAt: now, announcedAt: now - checkInterval}
 		p.decisions[id], p.decisionList = d, append(p.decisionList, d)
 		p.startTicking()
 	}
-	d.slots = append(d.slots, Record{Slot: slot})
+	d.deletions = append(d.deletions, Record{Slot: slot})
 	return d
 }
 
 // announce sends a decision to the participants that have not acknowledged it.
 func (p *Partition) announce(d *decision) {
-	d.sent = p.host.Now()
-	for _, r := range d.pending {
+	d.announcedAt = p.host.Now()
+	for _, r := range d.unacknowledged {
 		p.announceTo(d, r)
 	}
 }
 
 func (p *Partition) announceTo(d *decision, r Range) {
 	p.send(&Request{Kind: KindCommit, ID: d.id, Hash: uint64(r.Index)}, func(resp *Response) {
-		at := slices.Index(d.pending, r)
+		at := slices.Index(d.unacknowledged, r)
 		if at < 0 || (resp.Status != OK || resp.Count <= 0) && !plantedbug.Is(ForgetEarly) {
 			return
 		}
 		p.observe(resp.Timestamp)
-		d.pending = slices.Delete(d.pending, at, at+1)
+		d.unacknowledged = slices.Delete(d.unacknowledged, at, at+1)
 		if resp.Status != OK || plantedbug.Is(ForgetOtherHalf) {
 			return
 		}
-		for _, other := range r.others(resp.Count) {
-			if !slices.Contains(d.pending, other) {
-				d.pending = append(d.pending, other)
+		for _, other := range r.otherOverlaps(resp.Count) {
+			if !slices.Contains(d.unacknowledged, other) {
+				d.unacknowledged = append(d.unacknowledged, other)
 				p.announceTo(d, other)
 			}
 		}
@@ -61,14 +61,14 @@ func (p *Partition) checkDecisions(now int64) {
 	var finished []*decision
 	s := &Step{Kind: Resolve}
 	p.decisionList = slices.DeleteFunc(p.decisionList, func(d *decision) bool {
-		if len(d.pending) == 0 {
-			finished, s.Records = append(finished, d), append(s.Records, d.slots...)
-		} else if now-d.sent >= askEvery {
+		if len(d.unacknowledged) == 0 {
+			finished, s.Records = append(finished, d), append(s.Records, d.deletions...)
+		} else if now-d.announcedAt >= checkInterval {
 			p.announce(d)
 		}
-		return len(d.pending) == 0
+		return len(d.unacknowledged) == 0
 	})
-	if len(finished) == 0 || p.state == closed {
+	if len(finished) == 0 || p.state == stateClosed {
 		return
 	}
 	p.execute(s, func(o Outcome) {
@@ -80,22 +80,22 @@ func (p *Partition) checkDecisions(now int64) {
 		for _, d := range finished {
 			delete(p.decisions, d.id)
 		}
-		p.slots.emptied(s.Records)
+		p.slots.release(s.Records)
 	})
 }
 
-// query answers a participant's question about the outcome of an attempt.
-func (p *Partition) query(r *Request, respond func(*Response)) {
+// handleQuery answers a participant's question about the outcome of an attempt.
+func (p *Partition) handleQuery(r *Request, respond func(*Response)) {
 	switch {
 	case p.decisions[r.ID] != nil:
 		respond(p.response(Committed))
-	case p.running[r.ID] != nil && !plantedbug.Is(AbortRunning):
+	case p.attempts[r.ID] != nil && !plantedbug.Is(AbortRunning):
 		respond(p.response(Running))
-	case r.ID.Term == p.last.Term, plantedbug.Is(AbortWithoutFence):
+	case r.ID.Term == p.lastID.Term, plantedbug.Is(AbortWithoutFence):
 		// It has ended here. If it was committed, the sender has applied it since it asked.
 		respond(p.response(Aborted))
 	case r.Prepared:
-		p.fence(Aborted, respond)
+		p.respondAfterFence(Aborted, respond)
 	default:
 		respond(p.response(Retry))
 	}

@@ -40,7 +40,7 @@ func (d *decoder) err() error {
 	return nil
 }
 
-func (d *decoder) fixed() uint64 {
+func (d *decoder) fixed64() uint64 {
 	if b := d.Take(8); b != nil {
 		return binary.BigEndian.Uint64(b)
 	}
@@ -49,7 +49,7 @@ func (d *decoder) fixed() uint64 {
 
 func (d *decoder) index() int32 { return int32(d.UpTo(math.MaxInt32)) }
 
-func (d *decoder) id() ID { return ID{d.fixed(), d.fixed()} }
+func (d *decoder) id() ID { return ID{d.fixed64(), d.fixed64()} }
 
 func (d *decoder) locks() []Lock {
 	n := d.UpTo(len(d.Rest) / lockLen)
@@ -58,7 +58,7 @@ func (d *decoder) locks() []Lock {
 	}
 	locks := make([]Lock, n)
 	for i := range locks {
-		locks[i] = Lock{Hash: d.fixed(), Write: d.Byte() != 0}
+		locks[i] = Lock{Hash: d.fixed64(), Write: d.Byte() != 0}
 	}
 	return locks
 }

@@ -20,8 +20,8 @@ var (
 		Guard: true, Lifetime: time.Hour, Reservation: Reservation{11, time.Second},
 	}
 	sampleResponse = Response{Status: Refused, Err: proto.ErrBusy, Count: 8, Timestamp: 1 << 60, Token: 9, Result: []byte("result")}
-	sampleIntent   = append(intentHead(sampleID, 5, sampleLocks), "effects"...)
-	sampleDecision = decisionContent(sampleID, []Range{{0, 4}, {300, 512}})
+	sampleIntent   = append(encodeIntentHeader(sampleID, 5, sampleLocks), "effects"...)
+	sampleDecision = encodeDecision(sampleID, []Range{{0, 4}, {300, 512}})
 )
 
 func expect(t *testing.T, got any, err error, want any) {
@@ -31,7 +31,7 @@ func expect(t *testing.T, got any, err error, want any) {
 	}
 }
 
-func TestRoundTrips(t *testing.T) {
+func TestEncodingsRoundTrip(t *testing.T) {
 	var request Request
 	expect(t, &request, request.Decode(sampleRequest.Append(nil)), &sampleRequest)
 	var response Response
@@ -43,7 +43,7 @@ func TestRoundTrips(t *testing.T) {
 }
 
 // A cut before the opaque end of an encoding is an error, and no damage causes a panic.
-func TestDamagedEncodings(t *testing.T) {
+func TestTruncatedEncodingsFailAndDamageCausesNoPanic(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	record := func(b []byte) error {
 		_, err := decodeRecord(b)

@@ -9,17 +9,17 @@ import (
 
 // A transaction judges expiry at its evaluation, when it has all locks. No client may see a record
 // expired that it has found alive, and then the state before its writes. So all reads of the keys
-// that it writes must wait for its outcome from before that expiry on. A holding is overdue from
+// that it writes must wait for its outcome from before that expiry on. A branch is overdue from
 // the time at which the expiry may have come.
 //
 // Usually that time is far enough away. The intents make reads wait, the home guards its own keys,
 // and it decides if the time has not come by then. Otherwise it starts again with locks that are
 // guarded from their grant on, so that records which keep expiring cannot starve a transaction.
 
-// guardTime is how long a home guards all locks after an expiry has overtaken a transaction. On
+// guardDuration is how long a home guards all locks after an expiry has overtaken a transaction. On
 // busy keys, a second attempt for each transaction could otherwise exceed the clients' timeouts for
 // good.
-const guardTime = int64(time.Second)
+const guardDuration = int64(time.Second)
 
 // overdueBuckets is the number of groups of hashes for which Partition.overdueUntil has a time.
 const overdueBuckets = 64
@@ -41,41 +41,41 @@ func (c *coordinator) precedesExpiry(a *attempt) bool {
 		return true
 	}
 	if left <= 0 {
-		c.p.guardUntil = c.p.host.Now() + guardTime
+		c.p.guardUntil = c.p.host.Now() + guardDuration
 	}
-	home := c.p.holdings[a.id]
-	home.guarded = c.guarded || !plantedbug.Is(UnguardedHome)
+	home := c.p.branches[a.id]
+	home.isGuarded = c.guardsLocks || !plantedbug.Is(UnguardedHome)
 	home.setLifetime(max(left, 1))
-	return left > 0 || c.guarded
+	return left > 0 || c.guardsLocks
 }
 
 // setLifetime takes a Request.Lifetime. It counts from the request for the locks, because the time
 // at which the home has measured it is only known to be later.
-func (h *holding) setLifetime(left time.Duration) {
-	h.overdueAt = never
+func (b *branch) setLifetime(left time.Duration) {
+	b.overdueAt = never
 	if left > 0 {
-		h.overdueAt = h.since + min(int64(left), never-h.since)
+		b.overdueAt = b.createdAt + min(int64(left), never-b.createdAt)
 	}
 }
 
-func (h *holding) overdue(now int64) bool { return h.blocksReads() && now >= h.overdueAt }
+func (b *branch) isOverdue(now int64) bool { return b.blocksReads() && now >= b.overdueAt }
 
 // Overdue reports whether any transaction is overdue now, or may be.
 func (p *Partition) Overdue() bool {
 	now := p.host.Now()
-	return p.state != serving || slices.ContainsFunc(p.holdingList, func(h *holding) bool { return h.overdue(now) })
+	return p.state != stateServing || slices.ContainsFunc(p.branchList, func(b *branch) bool { return b.isOverdue(now) })
 }
 
-// noteOverdue precedes the end of a holding.
-func (p *Partition) noteOverdue(h *holding) {
+// noteOverdue precedes the end of a branch.
+func (p *Partition) noteOverdue(b *branch) {
 	now := p.host.Now()
-	if h.overdueAt > now || h.stage == queued || h.stage == reserved {
+	if b.overdueAt > now || b.stage == stageQueued || b.stage == stageReserved {
 		return
 	}
 	if p.overdueUntil == nil {
 		p.overdueUntil = new([overdueBuckets]int64)
 	}
-	for _, l := range h.locks {
+	for _, l := range b.locks {
 		if l.Write {
 			p.overdueUntil[bucketOf(l.Hash)] = now
 		}
@@ -85,10 +85,10 @@ func (p *Partition) noteOverdue(h *holding) {
 // OverdueSince reports whether a transaction that writes a hash may have been overdue since a time
 // of the host's clock. A read that was admitted by then, and has judged expiry later, is void.
 func (p *Partition) OverdueSince(hash uint64, since int64) bool {
-	if p.state != serving || p.opened > since {
+	if p.state != stateServing || p.openedAt > since {
 		return true
 	}
-	h := p.locks.writer(hash)
-	overdue := h != nil && h.overdue(p.host.Now()) || p.overdueUntil != nil && p.overdueUntil[bucketOf(hash)] >= since
+	b := p.locks.exclusiveHolder(hash)
+	overdue := b != nil && b.isOverdue(p.host.Now()) || p.overdueUntil != nil && p.overdueUntil[bucketOf(hash)] >= since
 	return overdue && !plantedbug.Is(LateReadsIgnoreExpiry)
 }

@@ -11,12 +11,12 @@ import (
 
 // table is two partitions on a clock that the test advances. Even hashes are in the home.
 type table struct {
-	now      int64
-	events   []event
-	parts    [2]*Partition
-	reserved int
-	result   int  // bytes of each read
-	cut      bool // messages are lost
+	now           int64
+	events        []event
+	parts         [2]*Partition
+	memoryBytes   int
+	resultBytes   int  // bytes of each read
+	dropsMessages bool // messages are lost
 }
 
 type event struct {
@@ -42,7 +42,7 @@ func (*table) Observe(int64)     {}
 func (*table) Skewed(int64) bool { return false }
 
 func (w *table) Reserve(bytes int) bool {
-	w.reserved += bytes
+	w.memoryBytes += bytes
 	return true
 }
 
@@ -53,7 +53,7 @@ func (w *table) After(d time.Duration, fn func()) {
 
 func (w *table) Send(r *Request, done func(*Response)) {
 	w.After(stepTime, func() {
-		if w.cut {
+		if w.dropsMessages {
 			done(nil)
 			return
 		}
@@ -65,7 +65,7 @@ func (w *table) Execute(s *Step) {
 	w.After(stepTime, func() {
 		switch s.Kind {
 		case Read:
-			s.Result = make([]byte, w.result)
+			s.Result = make([]byte, w.resultBytes)
 		case Prepare:
 			s.Result = s.Payload
 		case Decide:
@@ -92,21 +92,21 @@ func (w *table) runUntil(t *testing.T, condition func() bool) time.Duration {
 	return time.Duration(w.now - began)
 }
 
-func (w *table) wantRest(t *testing.T) {
+func (w *table) wantNoLeftover(t *testing.T) {
 	t.Helper()
 	w.runUntil(t, func() bool { return len(w.events) == 0 })
-	if left := w.parts[0].Leftover() + w.parts[1].Leftover(); left != "" || w.reserved != 0 {
-		t.Errorf("not at rest: %q, with %d bytes", left, w.reserved)
+	if left := w.parts[0].Leftover() + w.parts[1].Leftover(); left != "" || w.memoryBytes != 0 {
+		t.Errorf("not at rest: %q, with %d bytes", left, w.memoryBytes)
 	}
 }
 
 // transfer reads and writes some hashes, of which the first is even.
 type transfer struct {
-	hashes   []uint64
-	conflict bool // it writes nothing
-	expiring bool // a record that it has read expires at once
-	left     bool // its client has
-	onEnd    func()
+	hashes        []uint64
+	writesNothing bool // it writes nothing
+	expiring      bool // a record that it has read expires at once
+	clientHasLeft bool // its client has
+	onEnd         func()
 
 	evaluations    int
 	decided, ended bool
@@ -129,14 +129,14 @@ func (x *transfer) Divide(l Layout, done func([]Part)) {
 
 func (x *transfer) Evaluate(parts []Part, done func()) {
 	x.evaluations++
-	for i := 0; i < len(parts) && !x.conflict; i++ {
+	for i := 0; i < len(parts) && !x.writesNothing; i++ {
 		parts[i].Writes = []byte{byte(x.hashes[len(x.hashes)-1])}
 	}
 	done()
 }
 
 func (x *transfer) Lifetime() (time.Duration, bool) { return 0, x.expiring }
-func (x *transfer) Abandoned() bool                 { return x.left }
+func (x *transfer) Abandoned() bool                 { return x.clientHasLeft }
 func (x *transfer) Reject(r *Response)              { x.rejection = r.Status }
 func (x *transfer) Fail(proto.ErrCode)              { x.end() }
 func (x *transfer) hasEnded() bool                  { return x.ended }
@@ -148,8 +148,9 @@ func (x *transfer) end() {
 	}
 }
 
-// load has clients repeat transfers on the same hashes, and returns their count and a way to stop.
-func (w *table) load(clients int, hashes ...uint64) (commits *int, stop func()) {
+// startClients has clients repeat transfers on the same hashes, and returns their count and a way
+// to stop.
+func (w *table) startClients(clients int, hashes ...uint64) (commits *int, stop func()) {
 	commits, stopped := new(int), false
 	var next func()
 	next = func() {
@@ -185,13 +186,13 @@ func (w *table) wantVerdict(t *testing.T, verdict **Verdict, want Verdict) time.
 	return took
 }
 
-func TestWholePartitionIsLockedInItsTurn(t *testing.T) {
+func TestWholePartitionLockIsGrantedInArrivalOrder(t *testing.T) {
 	w := newTable()
 	const clients = 50
 	var stops []func()
 	var counts []*int
 	for i := range uint64(clients) { // they queue for the hash 1 only
-		commits, stop := w.load(1, 2*i, 1)
+		commits, stop := w.startClients(1, 2*i, 1)
 		counts, stops = append(counts, commits), append(stops, stop)
 	}
 	w.runUntil(t, func() bool { return *counts[0] > 2 })
@@ -202,19 +203,19 @@ func TestWholePartitionIsLockedInItsTurn(t *testing.T) {
 	for _, stop := range stops {
 		stop()
 	}
-	w.wantRest(t)
+	w.wantNoLeftover(t)
 }
 
-// inDoubt leaves an intent on the hash 1 without an answer from its home.
-func (w *table) inDoubt(t *testing.T) {
+// leaveIntentInDoubt leaves an intent on the hash 1 without an answer from its home.
+func (w *table) leaveIntentInDoubt(t *testing.T) {
 	x := w.begin(&transfer{hashes: []uint64{0, 1}}, Options{})
 	w.runUntil(t, x.hasEnded)
-	w.cut = true
+	w.dropsMessages = true
 }
 
 func TestIntentInDoubtHoldsOnlyTheRequestsThatNeedIt(t *testing.T) {
 	w := newTable()
-	w.inDoubt(t)
+	w.leaveIntentInDoubt(t)
 	walk := func(hash byte) *Access {
 		return &Access{Read: true, Needs: func(effects []byte) bool { return effects[0] == hash }}
 	}
@@ -229,9 +230,9 @@ func TestIntentInDoubtHoldsOnlyTheRequestsThatNeedIt(t *testing.T) {
 	if awaited := w.parts[1].Awaited(walk(1)); *needs != nil || len(awaited) != 1 || awaited[0].Partition != 0 {
 		t.Errorf("a walk of its key has the verdict %v, and waits for %+v", *needs, awaited)
 	}
-	w.cut = false
+	w.dropsMessages = false
 	w.wantVerdict(t, needs, Proceed)
-	w.wantRest(t)
+	w.wantNoLeftover(t)
 }
 
 func TestTransactionEndsWithItsClientUnlessItHasItsLocks(t *testing.T) {
@@ -240,40 +241,40 @@ func TestTransactionEndsWithItsClientUnlessItHasItsLocks(t *testing.T) {
 		commits bool
 	}{
 		"without a wait":       {func(*table) {}, true},
-		"behind a lock":        {func(w *table) { w.inDoubt(t) }, false},
-		"during a lost link":   {func(w *table) { w.cut = true }, false},
-		"behind a long queue":  {func(w *table) { _, stop := w.load(20, 0, 1); stop() }, false},
-		"behind a short queue": {func(w *table) { _, stop := w.load(1, 0, 1); stop() }, true},
+		"behind a lock":        {func(w *table) { w.leaveIntentInDoubt(t) }, false},
+		"during a lost link":   {func(w *table) { w.dropsMessages = true }, false},
+		"behind a long queue":  {func(w *table) { _, stop := w.startClients(20, 0, 1); stop() }, false},
+		"behind a short queue": {func(w *table) { _, stop := w.startClients(1, 0, 1); stop() }, true},
 	} {
 		w := newTable()
 		tc.prepare(w)
-		x := w.begin(&transfer{hashes: []uint64{0, 1}, left: true}, Options{})
-		if took := w.runUntil(t, x.hasEnded); x.decided != tc.commits || took > time.Duration(askEvery)+tickEvery {
+		x := w.begin(&transfer{hashes: []uint64{0, 1}, clientHasLeft: true}, Options{})
+		if took := w.runUntil(t, x.hasEnded); x.decided != tc.commits || took > time.Duration(checkInterval)+tickInterval {
 			t.Errorf("%s: decided %v after %v", name, x.decided, took)
 		}
-		w.cut = false
-		w.wantRest(t)
+		w.dropsMessages = false
+		w.wantNoLeftover(t)
 	}
 }
 
 func TestAttemptReturnsTheMemoryOfItsResults(t *testing.T) {
 	for limit, want := range map[int]Status{500: Oversized, 1500: Oversized, 2000: Retry} {
 		w := newTable()
-		w.result = 1000
+		w.resultBytes = 1000
 		x := w.begin(&transfer{hashes: []uint64{0, 1}}, Options{MaxResults: limit})
-		w.wantRest(t)
+		w.wantNoLeftover(t)
 		if x.rejection != want {
 			t.Errorf("limit %d: rejected with %d", limit, x.rejection)
 		}
 	}
 	w := newTable()
-	w.result = 1000
+	w.resultBytes = 1000
 	w.begin(&transfer{hashes: []uint64{0, 1}}, Options{})
-	w.runUntil(t, func() bool { return w.reserved > w.result })
+	w.runUntil(t, func() bool { return w.memoryBytes > w.resultBytes })
 	w.parts[0].Close()
 	w.parts[1].Close()
-	if w.reserved != 0 {
-		t.Errorf("closed partitions keep %d bytes", w.reserved)
+	if w.memoryBytes != 0 {
+		t.Errorf("closed partitions keep %d bytes", w.memoryBytes)
 	}
 }
 
@@ -290,15 +291,15 @@ func TestRecordsThatKeepExpiringCostOneFurtherAttempt(t *testing.T) {
 			t.Errorf("decided %v after %d evaluations, want %d", x.decided, x.evaluations, want)
 		}
 	}
-	w.wantRest(t)
+	w.wantNoLeftover(t)
 }
 
 func TestReservedKeysStayUnchangedUntilTheNextTransaction(t *testing.T) {
 	for name, next := range map[string][]uint64{"the same keys": {0, 1}, "fewer": {0}, "more": {0, 1, 2, 3}} {
 		w := newTable()
-		commits, stop := w.load(4, 0, 1)
+		commits, stop := w.startClients(4, 0, 1)
 		o := Options{Reservation: Reservation{7, 300 * time.Millisecond}}
-		w.runUntil(t, w.begin(&transfer{hashes: []uint64{0, 1}, conflict: true}, o).hasEnded)
+		w.runUntil(t, w.begin(&transfer{hashes: []uint64{0, 1}, writesNothing: true}, o).hasEnded)
 		before, x := *commits, &transfer{hashes: next}
 		if !w.parts[1].Admits(&Access{Read: true, Locks: []Lock{{Hash: 1}}}) {
 			t.Errorf("%s: a read must wait", name)
@@ -309,7 +310,7 @@ func TestReservedKeysStayUnchangedUntilTheNextTransaction(t *testing.T) {
 			t.Errorf("%s: decided %v after %d other transfers", name, x.decided, *commits-before)
 		}
 		stop()
-		w.wantRest(t)
+		w.wantNoLeftover(t)
 	}
 }
 
@@ -327,7 +328,7 @@ func TestReservationEndsByItself(t *testing.T) {
 		var verdict **Verdict
 		var reserve func()
 		reserve = func() {
-			w.begin(&transfer{hashes: []uint64{0, 1}, conflict: true, onEnd: func() {
+			w.begin(&transfer{hashes: []uint64{0, 1}, writesNothing: true, onEnd: func() {
 				if verdict == nil {
 					verdict = w.request(&Access{Locks: []Lock{{1, true}}})
 				}
@@ -341,6 +342,6 @@ func TestReservationEndsByItself(t *testing.T) {
 		if took := w.wantVerdict(t, verdict, Proceed); (took - tc.want).Abs() > 6*stepTime {
 			t.Errorf("%s: a write has waited %v, want %v", name, took, tc.want)
 		}
-		w.wantRest(t)
+		w.wantNoLeftover(t)
 	}
 }

@@ -91,14 +91,14 @@ type Transaction interface {
 	// Divide passes to done a Part with Range, Locks and Reads for each range that has keys of the
 	// transaction. The home must be among them.
 	Divide(l Layout, done func([]Part))
-	// Evaluate computes the reply and the Writes of the parts from their Results. If it sets More in
-	// any part instead, it is called again once those parts have new Results. An attempt that ends
-	// meanwhile is followed by Divide, Reject or Fail.
+	// Evaluate computes the reply and the Writes of the parts from their Results. If it sets More
+	// in any part instead, it is called again once those parts have new Results. An attempt that
+	// ends meanwhile is followed by Divide, Reject or Fail.
 	Evaluate(parts []Part, done func())
 	// Reject replaces the reply by the failure in a response with Failed, Skewed or Oversized.
 	Reject(r *Response)
-	// Lifetime returns the time from now until the first record expires that the last evaluation has
-	// found alive. limited is false if none does.
+	// Lifetime returns the time from now until the first record expires that the last evaluation
+	// has found alive. limited is false if none does.
 	Lifetime() (left time.Duration, limited bool)
 	// Abandoned reports whether the client has left.
 	Abandoned() bool
@@ -117,10 +117,10 @@ type Part struct {
 	Writes []byte
 	Stale  bool // the evaluation cannot use its Results, and needs another attempt
 
-	token   uint64 // 0: not locked
-	round   int    // the number of its requests
-	asked   bool   // it may have a lock or an intent
-	pending bool   // a request awaits its response
+	token          uint64 // 0: not locked
+	requestCount   int    // the number of its requests
+	needsAbort     bool   // it may have a lock or an intent
+	awaitsResponse bool   // a request awaits its response
 }
 
 // Stats counts the events of a partition. Its host keeps it across primaries.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOthersCoverARange(t *testing.T) {
+func TestOtherOverlapsCoverTheRestOfARange(t *testing.T) {
 	for before := int32(1); before <= 12; before++ {
 		for after := int32(1); after <= 12; after++ {
 			r := Range{before - 1, before}
@@ -18,18 +18,18 @@ func TestOthersCoverARange(t *testing.T) {
 					}
 				}
 			}
-			if got := r.others(after); !slices.Equal(got, want) {
+			if got := r.otherOverlaps(after); !slices.Equal(got, want) {
 				t.Errorf("%v among %d: got %v, want %v", r, after, got, want)
 			}
 		}
 	}
 }
 
-func TestHalvesKeepTheirPlaceInTheOrder(t *testing.T) {
+func TestSplitKeepsTheLockOrder(t *testing.T) {
 	for i := range int32(8) {
-		whole, upper := Range{i, 8}.rank(), Range{i + 8, 16}.rank()
+		whole, upper := Range{i, 8}.lockOrder(), Range{i + 8, 16}.lockOrder()
 		for j := range int32(8) {
-			if other := (Range{j, 8}).rank(); j != i && other < whole != (other < upper) {
+			if other := (Range{j, 8}).lockOrder(); j != i && other < whole != (other < upper) {
 				t.Errorf("partition %d is between the halves of %d", j, i)
 			}
 		}
@@ -38,10 +38,10 @@ func TestHalvesKeepTheirPlaceInTheOrder(t *testing.T) {
 
 func TestLayoutLearnsCounts(t *testing.T) {
 	with := func(l Layout, r Range, count int32) Layout {
-		l.learn(r, count)
+		l.learnCount(r, count)
 		return l.snapshot()
 	}
-	start := Layout{own: Range{0, 4}}
+	start := Layout{ownRange: Range{0, 4}}
 	ahead, behind := with(start, Range{1, 4}, 8), with(start, Range{3, 4}, 2)
 	for _, c := range []struct {
 		layout Layout
@@ -65,10 +65,10 @@ func TestLayoutLearnsCounts(t *testing.T) {
 func TestLayoutIsNotCopiedForEachPartition(t *testing.T) {
 	const count = 4096
 	allocations := testing.AllocsPerRun(1, func() {
-		l := Layout{own: Range{0, count}}
+		l := Layout{ownRange: Range{0, count}}
 		l.snapshot()
 		for i := range int32(count) {
-			l.learn(Range{i, count}, 2*count)
+			l.learnCount(Range{i, count}, 2*count)
 		}
 	})
 	if allocations > 2*count {

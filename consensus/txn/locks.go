@@ -7,23 +7,25 @@ import (
 )
 
 // lockTable has a queue for each hash that is in use. A claim joins all of its queues at once, so
-// the queues agree on the order, and claims of one partition cannot deadlock; see also advance.
+// the queues agree on the order, and claims of one partition cannot deadlock; see also
+// overtakeYounger.
 type lockTable struct {
-	hashes  map[uint64]*queue
-	clients map[uint64]*queue // keep the waiting writes of a client in order
-	// whole is shared by all transactions, and exclusive for a write of the whole partition.
-	whole queue
+	byHash   map[uint64]*queue
+	byClient map[uint64]*queue // keep the waiting writes of a client in order
+	// wholePartition is shared by all transactions, and exclusive for a write of the whole
+	// partition.
+	wholePartition queue
 
-	spare    []*queue
-	ready    []*claim // granted, but not yet notified
-	draining bool
+	freeQueues  []*queue
+	toNotify    []*claim // granted, but not yet notified
+	isNotifying bool
 }
 
-const maxSpareQueues = 256
+const maxFreeQueues = 256
 
 type queue struct {
 	head, tail *entry
-	owner      map[uint64]*queue // nil for lockTable.whole
+	owner      map[uint64]*queue // nil for lockTable.wholePartition
 	key        uint64
 }
 
@@ -37,16 +39,16 @@ type entry struct {
 
 // claim is the locks of a transaction, or of a write that waits.
 type claim struct {
-	entries []entry // never reallocated
-	blocked int     // entries that are not granted
-	since   int64   // when its client began, by the host's clock
-	// granted is called once none is blocked, unless that was so from the start.
-	granted func()
-	holding *holding // nil for a write
+	entries        []entry // never reallocated
+	blockedEntries int     // entries that are not granted
+	clientBeganAt  int64   // when its client began, by the host's clock
+	// onGranted is called once none is blocked, unless that was so from the start.
+	onGranted func()
+	branch    *branch // nil for a write
 }
 
 func newLockTable() lockTable {
-	return lockTable{hashes: map[uint64]*queue{}, clients: map[uint64]*queue{}}
+	return lockTable{byHash: map[uint64]*queue{}, byClient: map[uint64]*queue{}}
 }
 
 // admits reports whether a new entry would be granted. q may be nil.
@@ -57,7 +59,7 @@ func (e *entry) allows(write bool) bool { return e == nil || e.granted && !e.wri
 
 func (t *lockTable) admits(locks []Lock) bool {
 	for _, l := range locks {
-		if !t.hashes[l.Hash].admits(l.Write) {
+		if !t.byHash[l.Hash].admits(l.Write) {
 			return false
 		}
 	}
@@ -68,8 +70,8 @@ func (t *lockTable) admits(locks []Lock) bool {
 func (t *lockTable) queueOf(owner map[uint64]*queue, key uint64) *queue {
 	q := owner[key]
 	if q == nil {
-		if n := len(t.spare); n > 0 {
-			q, t.spare = t.spare[n-1], t.spare[:n-1]
+		if n := len(t.freeQueues); n > 0 {
+			q, t.freeQueues = t.freeQueues[n-1], t.freeQueues[:n-1]
 		} else {
 			q = new(queue)
 		}
@@ -82,7 +84,7 @@ func (t *lockTable) queueOf(owner map[uint64]*queue, key uint64) *queue {
 func (t *lockTable) enqueue(c *claim, locks []Lock) {
 	c.entries = make([]entry, 0, len(locks)+2)
 	for _, l := range locks {
-		c.join(t.queueOf(t.hashes, l.Hash), l.Write)
+		c.join(t.queueOf(t.byHash, l.Hash), l.Write)
 	}
 }
 
@@ -90,7 +92,7 @@ func (c *claim) join(q *queue, write bool) {
 	c.entries = append(c.entries, entry{prev: q.tail, queue: q, claim: c, write: write, granted: q.admits(write)})
 	e := &c.entries[len(c.entries)-1]
 	if !e.granted {
-		c.blocked++
+		c.blockedEntries++
 	}
 	if q.tail == nil {
 		q.head = e
@@ -100,13 +102,13 @@ func (c *claim) join(q *queue, write bool) {
 	q.tail = e
 }
 
-// extend gives a new claim those locks that a holding lacks, and makes the holding's exclusive
+// extend gives a new claim those locks that a branch lacks, and makes the branch's exclusive
 // where that is needed. It changes nothing and returns false if any of them would have to wait.
-func (t *lockTable) extend(c *claim, locks []Lock, h *holding) bool {
+func (t *lockTable) extend(c *claim, locks []Lock, b *branch) bool {
 	var missing []Lock
 	var upgrades []*entry
 	for _, l := range locks {
-		switch e := t.hashes[l.Hash].entryOf(h); {
+		switch e := t.byHash[l.Hash].entryOf(b); {
 		case e == nil:
 			missing = append(missing, l)
 		case !l.Write || e.write:
@@ -126,34 +128,34 @@ func (t *lockTable) extend(c *claim, locks []Lock, h *holding) bool {
 	return true
 }
 
-// entryOf returns the granted entry of a holding, or nil. q may be nil.
-func (q *queue) entryOf(h *holding) *entry {
+// entryOf returns the granted entry of a branch, or nil. q may be nil.
+func (q *queue) entryOf(b *branch) *entry {
 	if q == nil {
 		return nil
 	}
 	for e := q.head; e != nil && e.granted; e = e.next {
-		if e.claim.holding == h {
+		if e.claim.branch == b {
 			return e
 		}
 	}
 	return nil
 }
 
-// maxOvertaken bounds the time of advance.
+// maxOvertaken bounds the time of overtakeYounger.
 const maxOvertaken = 256
 
-// advance moves a new claim ahead of the younger ones that wait. In the order of arrival, a
+// overtakeYounger moves a new claim ahead of the younger ones that wait. In the order of arrival, a
 // transaction would start again at the end of each partition's queue while it holds the locks of
 // the earlier ones, whose waits would multiply. Only a claim that waits in a single queue may move:
 // the claims that it passes wait for all those ahead of it already, so no cycle can arise.
-func (c *claim) advance() {
-	if c.blocked == 0 || c.blocked > 1 && !plantedbug.Is(OvertakeInOneOfSeveral) {
+func (c *claim) overtakeYounger() {
+	if c.blockedEntries == 0 || c.blockedEntries > 1 && !plantedbug.Is(OvertakeInOneOfSeveral) {
 		return
 	}
 	e := &c.entries[slices.IndexFunc(c.entries, func(e entry) bool { return !e.granted })]
 	q, first := e.queue, e
 	for n := 0; n < maxOvertaken && q.owner != nil; n++ {
-		if prev := first.prev; prev != nil && !prev.granted && prev.claim.since > c.since {
+		if prev := first.prev; prev != nil && !prev.granted && prev.claim.clientBeganAt > c.clientBeganAt {
 			first = prev
 		} else {
 			break
@@ -166,7 +168,7 @@ func (c *claim) advance() {
 	e.prev, e.next, first.prev = first.prev, first, e
 	e.prev.next = e // the head of a queue is granted
 	if e.granted = e.prev.allows(e.write); e.granted {
-		c.blocked--
+		c.blockedEntries--
 	}
 }
 
@@ -175,18 +177,18 @@ func (t *lockTable) release(c *claim) {
 	for i := range c.entries {
 		t.remove(&c.entries[i])
 	}
-	c.entries, c.granted = nil, nil
-	if t.draining {
+	c.entries, c.onGranted = nil, nil
+	if t.isNotifying {
 		return
 	}
-	t.draining = true
-	for i := 0; i < len(t.ready); i++ {
-		if granted := t.ready[i].granted; granted != nil {
+	t.isNotifying = true
+	for i := 0; i < len(t.toNotify); i++ {
+		if granted := t.toNotify[i].onGranted; granted != nil {
 			granted()
 		}
 	}
-	clear(t.ready)
-	t.ready, t.draining = t.ready[:0], false
+	clear(t.toNotify)
+	t.toNotify, t.isNotifying = t.toNotify[:0], false
 }
 
 func (t *lockTable) remove(e *entry) {
@@ -203,22 +205,22 @@ func (t *lockTable) remove(e *entry) {
 	}
 	for n := e.next; n != nil && !n.granted && n.prev.allows(n.write); n = n.next {
 		n.granted = true
-		if n.claim.blocked--; n.claim.blocked == 0 {
-			t.ready = append(t.ready, n.claim)
+		if n.claim.blockedEntries--; n.claim.blockedEntries == 0 {
+			t.toNotify = append(t.toNotify, n.claim)
 		}
 	}
 	if q.head == nil && q.owner != nil {
 		delete(q.owner, q.key)
-		if len(t.spare) < maxSpareQueues {
-			t.spare = append(t.spare, q)
+		if len(t.freeQueues) < maxFreeQueues {
+			t.freeQueues = append(t.freeQueues, q)
 		}
 	}
 }
 
-// writer returns the transaction that holds a hash exclusively, or nil.
-func (t *lockTable) writer(hash uint64) *holding {
-	if q := t.hashes[hash]; q != nil && q.head.write {
-		return q.head.claim.holding
+// exclusiveHolder returns the transaction that holds a hash exclusively, or nil.
+func (t *lockTable) exclusiveHolder(hash uint64) *branch {
+	if q := t.byHash[hash]; q != nil && q.head.write {
+		return q.head.claim.branch
 	}
 	return nil
 }

@@ -9,11 +9,11 @@ func TestLocksAreGrantedInOrder(t *testing.T) {
 	table := newLockTable()
 	var granted []string
 	add := func(name string, locks ...Lock) *claim {
-		c := &claim{granted: func() { granted = append(granted, name) }}
+		c := &claim{onGranted: func() { granted = append(granted, name) }}
 		admitted := table.admits(locks)
 		table.enqueue(c, locks)
-		if admitted != (c.blocked == 0) {
-			t.Errorf("%s: admitted %v, but %d locks are blocked", name, admitted, c.blocked)
+		if admitted != (c.blockedEntries == 0) {
+			t.Errorf("%s: admitted %v, but %d locks are blocked", name, admitted, c.blockedEntries)
 		}
 		return c
 	}
@@ -41,22 +41,22 @@ func TestLocksAreGrantedInOrder(t *testing.T) {
 	for _, c := range []*claim{other, third, fourth} {
 		release(c)
 	}
-	if len(table.hashes) > 0 {
-		t.Errorf("%d queues are left", len(table.hashes))
+	if len(table.byHash) > 0 {
+		t.Errorf("%d queues are left", len(table.byHash))
 	}
 }
 
-func TestOlderClaimsAdvance(t *testing.T) {
+func TestOlderClaimsOvertakeYoungerOnes(t *testing.T) {
 	table := newLockTable()
 	var order []int64
 	add := func(since int64, locks ...Lock) *claim {
-		c := &claim{since: since}
-		c.granted = func() {
+		c := &claim{clientBeganAt: since}
+		c.onGranted = func() {
 			order = append(order, since)
 			table.release(c)
 		}
 		table.enqueue(c, locks)
-		c.advance()
+		c.overtakeYounger()
 		return c
 	}
 	a, b := Lock{Hash: 1, Write: true}, Lock{Hash: 2, Write: true}
@@ -74,7 +74,7 @@ func TestOlderClaimsAdvance(t *testing.T) {
 	shared := Lock{Hash: 1}
 	add(9, shared)
 	add(8, a)
-	if add(2, shared).blocked != 0 {
+	if add(2, shared).blockedEntries != 0 {
 		t.Error("an older reader has not joined the readers")
 	}
 }

@@ -9,44 +9,44 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// holding is the part of a transaction at a participant, from its request for locks to their
+// branch is the part of a transaction at a participant, from its request for locks to their
 // release.
-type holding struct {
+type branch struct {
 	id    ID
 	home  int32
 	stage stage
 	token uint64
 	claim claim
 	locks []Lock
-	// guarded makes reads wait although it has no intent; see expiry.go.
-	guarded     bool
-	reservation reservation
+	// isGuarded makes reads wait although it has no intent; see expiry.go.
+	isGuarded   bool
+	reservation reservationState
 
-	slots   []Record // the deletions of its intent
-	effects []byte
-	readers []*waiter
+	deletions    []Record // the deletions of its intent
+	effects      []byte
+	blockedReads []*waiter
 
-	respond func(*Response) // of the request in progress
-	local   bool            // its coordinator is this Partition
-	aborted bool            // while it was preparing
-	inDoubt bool            // its intent has waited for doubtAfter
-	bytes   int             // that the host has reserved
+	respond        func(*Response) // of the request in progress
+	isLocal        bool            // its coordinator is this Partition
+	abortRequested bool            // while it was preparing
+	inDoubt        bool            // its intent has waited for inDoubtAge
+	memoryBytes    int             // that the host has reserved
 
-	// Times of the host's clock. prepared is 0 for an intent of an earlier primary.
-	since, prepared, checked, deadline, overdueAt int64
+	// Times of the host's clock. preparedAt is 0 for an intent of an earlier primary.
+	createdAt, preparedAt, queriedAt, lockDeadline, overdueAt int64
 }
 
 type stage uint8
 
 const (
-	queued stage = iota
-	reading
-	locked
-	reserved // its transaction has ended; see Reservation
-	preparing
-	prepared
-	resolving
-	ended
+	stageQueued stage = iota
+	stageReading
+	stageLocked
+	stageReserved // its transaction has ended; see Reservation
+	stagePreparing
+	stagePrepared
+	stageResolving
+	stageEnded
 )
 
 const never = math.MaxInt64
@@ -55,61 +55,61 @@ const never = math.MaxInt64
 const LockBytes = 160
 
 // hasIntent reports whether the transaction may be committed without this partition's knowledge.
-func (h *holding) hasIntent() bool { return h.stage >= preparing && h.stage != ended }
+func (b *branch) hasIntent() bool { return b.stage >= stagePreparing && b.stage != stageEnded }
 
 // mayWrite reports whether it has an intent that may have effects.
-func (h *holding) mayWrite() bool {
-	return h.hasIntent() && (h.stage == preparing || len(h.effects) > 0)
+func (b *branch) mayWrite() bool {
+	return b.hasIntent() && (b.stage == stagePreparing || len(b.effects) > 0)
 }
 
-func (h *holding) blocksReads() bool {
-	return h.mayWrite() || h.guarded && (h.stage == reading || h.stage == locked)
+func (b *branch) blocksReads() bool {
+	return b.mayWrite() || b.isGuarded && (b.stage == stageReading || b.stage == stageLocked)
 }
 
-func (h *holding) doubt(now int64) Doubt {
-	return Doubt{Partition: h.home, Age: time.Duration(now - max(h.since, h.prepared)), Effects: h.effects}
+func (b *branch) doubt(now int64) Doubt {
+	return Doubt{Partition: b.home, Age: time.Duration(now - max(b.createdAt, b.preparedAt)), Effects: b.effects}
 }
 
 // answer responds to the request in progress, if there is one.
-func (h *holding) answer(r *Response) {
-	if respond := h.respond; respond != nil {
-		h.respond = nil
+func (b *branch) answer(r *Response) {
+	if respond := b.respond; respond != nil {
+		b.respond = nil
 		respond(r)
 	}
 }
 
-// probe returns Missing unless a response is still to come. A holding alone does not show that: it
-// may be an inherited intent, or its response may be lost. h may be nil.
-func (h *holding) probe() Status {
-	if h == nil || h.respond == nil && !plantedbug.Is(ProbeFindsIntent) {
+// probeStatus returns Missing unless a response is still to come. A branch alone does not show
+// that: it may be an inherited intent, or its response may be lost. b may be nil.
+func (b *branch) probeStatus() Status {
+	if b == nil || b.respond == nil && !plantedbug.Is(ProbeFindsIntent) {
 		return Missing
 	}
 	return Retry
 }
 
-func (p *Partition) addHolding(id ID, home int32) *holding {
+func (p *Partition) addBranch(id ID, home int32) *branch {
 	now := p.host.Now()
-	h := &holding{id: id, home: home, since: now, checked: now, overdueAt: never}
-	p.holdings[id], p.holdingList = h, append(p.holdingList, h)
-	p.busy++
+	b := &branch{id: id, home: home, createdAt: now, queriedAt: now, overdueAt: never}
+	p.branches[id], p.branchList = b, append(p.branchList, b)
+	p.blockers++
 	p.startTicking()
-	return h
+	return b
 }
 
-func (p *Partition) claim(h *holding) {
-	h.claim.holding = h
-	p.locks.enqueue(&h.claim, h.locks)
-	h.claim.join(&p.locks.whole, false)
+func (p *Partition) enqueueClaim(b *branch) {
+	b.claim.branch = b
+	p.locks.enqueue(&b.claim, b.locks)
+	b.claim.join(&p.locks.wholePartition, false)
 }
 
-func (p *Partition) refusal(code proto.ErrCode) *Response {
+func (p *Partition) refusalResponse(code proto.ErrCode) *Response {
 	r := p.response(Refused)
 	r.Err = code
 	return r
 }
 
-// failure returns the response after a step that was not executed.
-func (p *Partition) failure(s *Step, o Outcome) *Response {
+// failureResponse returns the response after a step that was not executed.
+func (p *Partition) failureResponse(s *Step, o Outcome) *Response {
 	r := p.response(Retry)
 	if o == Invalid {
 		r.Status, r.Result = Failed, s.Result
@@ -119,58 +119,58 @@ func (p *Partition) failure(s *Step, o Outcome) *Response {
 	return r
 }
 
-func (p *Partition) lock(r *Request, respond func(*Response)) {
+func (p *Partition) handleLock(r *Request, respond func(*Response)) {
 	// With another count, two requests of a transaction could meet in one partition and deadlock,
 	// or one could lock the keys of the other half.
-	if r.Count != p.own.Count && !plantedbug.Is(LockAnyCount) {
+	if r.Count != p.ownRange.Count && !plantedbug.Is(LockAnyCount) {
 		respond(p.response(Misrouted))
 		return
 	}
-	if p.holdings[r.ID] != nil {
+	if p.branches[r.ID] != nil {
 		respond(p.response(Retry))
 		return
 	}
-	if p.reservations[r.Reservation.ID] == nil && p.conflicts(r) {
+	if p.reservations[r.Reservation.ID] == nil && p.failsOnConflict(r) {
 		respond(p.response(Conflict))
 		return
 	}
 	bytes := len(r.Payload) + LockBytes*len(r.Locks)
-	if len(p.holdings) >= MaxActive || !p.host.Reserve(bytes) {
-		respond(p.refusal(proto.ErrBusy))
+	if len(p.branches) >= MaxActive || !p.host.Reserve(bytes) {
+		respond(p.refusalResponse(proto.ErrBusy))
 		return
 	}
-	h := p.addHolding(r.ID, r.Home)
-	h.locks, h.respond, h.bytes, h.deadline = r.Locks, respond, bytes, h.since+int64(r.Wait)
-	h.local = r.ID.Term == p.last.Term
-	h.claim.since, h.guarded, h.reservation.Reservation = h.since-int64(r.Age), r.Guard, r.Reservation
-	if h.guarded { // its lifetime is unknown until the prepare
-		h.overdueAt = h.since
+	b := p.addBranch(r.ID, r.Home)
+	b.locks, b.respond, b.memoryBytes, b.lockDeadline = r.Locks, respond, bytes, b.createdAt+int64(r.Wait)
+	b.isLocal = r.ID.Term == p.lastID.Term
+	b.claim.clientBeganAt, b.isGuarded, b.reservation.Reservation = b.createdAt-int64(r.Age), r.Guard, r.Reservation
+	if b.isGuarded { // its lifetime is unknown until the prepare
+		b.overdueAt = b.createdAt
 	}
 	if p.reservations[r.Reservation.ID] != nil {
-		if p.takeOver(h) {
-			p.read(h, r.Payload)
+		if p.takeOverReservation(b) {
+			p.executeReads(b, r.Payload)
 			return
 		}
-		if p.conflicts(r) {
-			p.release(h, p.response(Conflict))
+		if p.failsOnConflict(r) {
+			p.releaseBranch(b, p.response(Conflict))
 			return
 		}
 	}
-	p.claim(h)
-	h.claim.advance()
-	if h.claim.blocked == 0 {
-		p.read(h, r.Payload)
+	p.enqueueClaim(b)
+	b.claim.overtakeYounger()
+	if b.claim.blockedEntries == 0 {
+		p.executeReads(b, r.Payload)
 		return
 	}
-	h.claim.granted = func() {
-		p.countWait(h.since)
-		p.read(h, r.Payload)
+	b.claim.onGranted = func() {
+		p.countWait(b.createdAt)
+		p.executeReads(b, r.Payload)
 	}
 }
 
-// conflicts counts a request for locks that are taken, and reports whether it must not wait.
-func (p *Partition) conflicts(r *Request) bool {
-	if p.locks.admits(r.Locks) && p.locks.whole.admits(false) {
+// failsOnConflict counts a request for locks that are taken, and reports whether it must not wait.
+func (p *Partition) failsOnConflict(r *Request) bool {
+	if p.locks.admits(r.Locks) && p.locks.wholePartition.admits(false) {
 		return false
 	}
 	p.stats.Conflicts++
@@ -182,27 +182,27 @@ func (p *Partition) countWait(since int64) {
 	p.stats.WaitNanos += uint64(p.host.Now() - since)
 }
 
-// read completes a grant, or a further read.
-func (p *Partition) read(h *holding, reads []byte) {
-	if p.state == closed {
+// executeReads completes a grant, or a further read.
+func (p *Partition) executeReads(b *branch, reads []byte) {
+	if p.state == stateClosed {
 		return
 	}
-	h.stage = reading
+	b.stage = stageReading
 	s := &Step{Kind: Read, Payload: reads}
 	done := func(o Outcome) {
 		switch {
-		case h.stage == ended:
+		case b.stage == stageEnded:
 		case o != Executed:
-			p.release(h, p.failure(s, o))
+			p.releaseBranch(b, p.failureResponse(s, o))
 		default:
-			h.stage = locked
-			if h.token == 0 {
-				p.last.Serial++
-				h.token = max(p.last.Term+p.last.Serial, 1)
+			b.stage = stageLocked
+			if b.token == 0 {
+				p.lastID.Serial++
+				b.token = max(p.lastID.Term+p.lastID.Serial, 1)
 			}
 			r := p.response(OK)
-			r.Token, r.Result = h.token, s.Result
-			h.answer(r)
+			r.Token, r.Result = b.token, s.Result
+			b.answer(r)
 		}
 	}
 	if len(reads) == 0 { // its writes follow the earlier ones in the log
@@ -212,175 +212,176 @@ func (p *Partition) read(h *holding, reads []byte) {
 	}
 }
 
-// release ends a holding that has no intent, and answers its request in progress. r may be nil.
-func (p *Partition) release(h *holding, r *Response) {
-	p.forget(h)
-	p.unblockReads(h)
-	for _, c := range h.reservation.inherited {
+// releaseBranch ends a branch that has no intent, and answers its request in progress. r may be
+// nil.
+func (p *Partition) releaseBranch(b *branch, r *Response) {
+	p.removeBranch(b)
+	p.unblockReads(b)
+	for _, c := range b.reservation.inheritedClaims {
 		p.locks.release(c)
 	}
-	p.locks.release(&h.claim)
-	if r == nil && h.respond != nil {
+	p.locks.release(&b.claim)
+	if r == nil && b.respond != nil {
 		r = p.response(Retry)
 	}
-	h.answer(r)
+	b.answer(r)
 }
 
-// forget ends a holding, but not its claims.
-func (p *Partition) forget(h *holding) {
-	p.noteOverdue(h)
-	if h.stage == reserved {
-		delete(p.reservations, h.reservation.ID)
+// removeBranch ends a branch, but not its claims.
+func (p *Partition) removeBranch(b *branch) {
+	p.noteOverdue(b)
+	if b.stage == stageReserved {
+		delete(p.reservations, b.reservation.ID)
 	} else {
-		delete(p.holdings, h.id)
+		delete(p.branches, b.id)
 	}
-	if h.inDoubt {
-		p.doubts--
+	if b.inDoubt {
+		p.inDoubtCount--
 	}
-	p.busy--
-	p.host.Reserve(-h.bytes)
-	h.stage, h.bytes, h.locks, h.effects = ended, 0, nil, nil
+	p.blockers--
+	p.host.Reserve(-b.memoryBytes)
+	b.stage, b.memoryBytes, b.locks, b.effects = stageEnded, 0, nil, nil
 }
 
-func (p *Partition) unblockReads(h *holding) {
-	for _, w := range take(&h.readers) {
+func (p *Partition) unblockReads(b *branch) {
+	for _, w := range takeAll(&b.blockedReads) {
 		p.unblockRead(w)
 	}
 }
 
-// intact returns the holding that a request names, if its locks have lasted since the grant.
-func (p *Partition) intact(r *Request) *holding {
-	if h := p.holdings[r.ID]; h != nil && h.stage == locked && (h.token == r.Token || plantedbug.Is(IgnoreToken)) {
-		return h
+// intactBranch returns the branch that a request names, if its locks have lasted since the grant.
+func (p *Partition) intactBranch(r *Request) *branch {
+	if b := p.branches[r.ID]; b != nil && b.stage == stageLocked && (b.token == r.Token || plantedbug.Is(IgnoreToken)) {
+		return b
 	}
 	return nil
 }
 
-func (p *Partition) readMore(r *Request, respond func(*Response)) {
-	h := p.intact(r)
-	if h == nil {
+func (p *Partition) handleRead(r *Request, respond func(*Response)) {
+	b := p.intactBranch(r)
+	if b == nil {
 		respond(p.response(Retry))
 		return
 	}
-	h.respond = respond
-	p.read(h, r.Payload)
+	b.respond = respond
+	p.executeReads(b, r.Payload)
 }
 
-func (p *Partition) confirm(r *Request) Status {
-	h := p.intact(r)
-	if h == nil {
+func (p *Partition) handleConfirm(r *Request) Status {
+	b := p.intactBranch(r)
+	if b == nil {
 		return Retry
 	}
 	leased := p.host.Leased() || plantedbug.Is(ConfirmWithoutLease)
-	p.keep(h)
+	p.reserveOrRelease(b)
 	if !leased {
 		return Retry
 	}
 	return OK
 }
 
-func (p *Partition) prepare(r *Request, respond func(*Response)) {
-	h := p.intact(r)
-	if h == nil {
+func (p *Partition) handlePrepare(r *Request, respond func(*Response)) {
+	b := p.intactBranch(r)
+	if b == nil {
 		respond(p.response(Retry))
 		return
 	}
-	h.respond = respond
+	b.respond = respond
 	if !p.tryObserve(r.Timestamp) {
-		p.release(h, p.response(Skewed))
+		p.releaseBranch(b, p.response(Skewed))
 		return
 	}
 	if !p.host.Reserve(2 * len(r.Payload)) { // the writes and the effects
-		p.release(h, p.refusal(proto.ErrBusy))
+		p.releaseBranch(b, p.refusalResponse(proto.ErrBusy))
 		return
 	}
-	h.stage, h.prepared, h.bytes = preparing, p.host.Now(), h.bytes+2*len(r.Payload)
-	h.setLifetime(r.Lifetime)
-	s := &Step{Kind: Prepare, Payload: r.Payload, Records: p.slots.fill(intentHead(h.id, h.home, h.locks))}
+	b.stage, b.preparedAt, b.memoryBytes = stagePreparing, p.host.Now(), b.memoryBytes+2*len(r.Payload)
+	b.setLifetime(r.Lifetime)
+	s := &Step{Kind: Prepare, Payload: r.Payload, Records: p.slots.allocate(encodeIntentHeader(b.id, b.home, b.locks))}
 	p.execute(s, func(o Outcome) {
-		p.slots.filled(s.Records, o == Executed)
+		p.slots.finishAllocation(s.Records, o == Executed)
 		if o != Executed {
-			p.release(h, p.failure(s, o))
+			p.releaseBranch(b, p.failureResponse(s, o))
 			return
 		}
-		h.stage, h.slots, h.effects = prepared, []Record{{Slot: s.Records[0].Slot}}, s.Result
-		h.answer(p.response(OK))
-		if h.aborted {
-			p.abort(h)
+		b.stage, b.deletions, b.effects = stagePrepared, []Record{{Slot: s.Records[0].Slot}}, s.Result
+		b.answer(p.response(OK))
+		if b.abortRequested {
+			p.abortBranch(b)
 		}
 	})
 }
 
-func (p *Partition) commit(r *Request, respond func(*Response)) {
-	switch h := p.holdings[r.ID]; {
-	case h != nil && h.stage == prepared:
-		h.respond = respond
+func (p *Partition) handleCommit(r *Request, respond func(*Response)) {
+	switch b := p.branches[r.ID]; {
+	case b != nil && b.stage == stagePrepared:
+		b.respond = respond
 		p.observe(r.Timestamp)
-		p.resolve(h, true)
-	case h != nil && h.hasIntent():
+		p.resolveIntent(b, true)
+	case b != nil && b.hasIntent():
 		respond(p.response(Retry))
 	case plantedbug.Is(AcknowledgeWithoutFence):
 		respond(p.response(OK))
 	default:
-		p.fence(OK, respond)
+		p.respondAfterFence(OK, respond)
 	}
 }
 
-// abort ends the holding of a transaction that will never commit. h may be nil.
-func (p *Partition) abort(h *holding) {
+// abortBranch ends the branch of a transaction that will never commit. b may be nil.
+func (p *Partition) abortBranch(b *branch) {
 	switch {
-	case h == nil, h.stage >= resolving, h.stage == reserved:
-	case h.stage == preparing:
-		h.aborted = true
-	case h.stage == prepared:
-		p.resolve(h, false)
+	case b == nil, b.stage >= stageResolving, b.stage == stageReserved:
+	case b.stage == stagePreparing:
+		b.abortRequested = true
+	case b.stage == stagePrepared:
+		p.resolveIntent(b, false)
 	default:
-		p.release(h, nil)
+		p.releaseBranch(b, nil)
 	}
 }
 
-// resolve deletes an intent. If that fails, the next query repeats it.
-func (p *Partition) resolve(h *holding, commit bool) {
-	h.stage = resolving
-	s := &Step{Kind: Resolve, Records: slices.Clone(h.slots), Unblocks: true}
+// resolveIntent deletes an intent. If that fails, the next query repeats it.
+func (p *Partition) resolveIntent(b *branch, commit bool) {
+	b.stage = stageResolving
+	s := &Step{Kind: Resolve, Records: slices.Clone(b.deletions), Unblocks: true}
 	if commit {
-		s.Payload = h.effects
+		s.Payload = b.effects
 	}
 	p.execute(s, func(o Outcome) {
 		if o != Executed {
-			h.stage = prepared
-			h.answer(p.response(Retry))
+			b.stage = stagePrepared
+			b.answer(p.response(Retry))
 			return
 		}
-		p.slots.emptied(s.Records)
+		p.slots.release(s.Records)
 		if s.Degraded { // the home must keep the decision while this may be the only copy of the effects
-			p.release(h, nil)
+			p.releaseBranch(b, nil)
 		} else {
-			p.release(h, p.response(OK))
+			p.releaseBranch(b, p.response(OK))
 		}
 	})
 }
 
-// checkHolding asks the home about a holding that has lasted for a while. That includes the queued
+// checkBranch asks the home about a branch that has lasted for a while. That includes the queued
 // ones: otherwise those of a dead home would each hold the lock for a further interval.
-func (p *Partition) checkHolding(h *holding, now int64) {
-	if h.stage == queued && now >= h.deadline && p.state != closed {
+func (p *Partition) checkBranch(b *branch, now int64) {
+	if b.stage == stageQueued && now >= b.lockDeadline && p.state != stateClosed {
 		p.stats.Timeouts++
-		p.countWait(h.since)
-		p.release(h, nil)
+		p.countWait(b.createdAt)
+		p.releaseBranch(b, nil)
 	}
-	if h.stage >= resolving || h.stage == reserved || h.local || now-h.checked < askEvery || plantedbug.Is(KeepOrphanedLocks) && !h.hasIntent() {
+	if b.stage >= stageResolving || b.stage == stageReserved || b.isLocal || now-b.queriedAt < checkInterval || plantedbug.Is(KeepOrphanedLocks) && !b.hasIntent() {
 		return
 	}
-	h.checked = now
-	p.send(&Request{Kind: KindQuery, ID: h.id, Hash: uint64(h.home), Prepared: h.hasIntent()}, func(r *Response) {
+	b.queriedAt = now
+	p.send(&Request{Kind: KindQuery, ID: b.id, Hash: uint64(b.home), Prepared: b.hasIntent()}, func(r *Response) {
 		switch {
 		case r.Status == Running:
-		case r.Status == Committed && h.stage == prepared:
+		case r.Status == Committed && b.stage == stagePrepared:
 			p.observe(r.Timestamp)
-			p.resolve(h, true)
-		case r.Status == Aborted, !h.hasIntent(), plantedbug.Is(IntentsExpire):
-			p.abort(h)
+			p.resolveIntent(b, true)
+		case r.Status == Aborted, !b.hasIntent(), plantedbug.Is(IntentsExpire):
+			p.abortBranch(b)
 		}
 	})
 }

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// tickEvery is the resolution of deadlines, and the delay for which deletions are gathered.
-	tickEvery = 50 * time.Millisecond
-	// askEvery is the age from which a lock, a decision or a request is checked on, and the
+	// tickInterval is the resolution of deadlines, and the delay for which deletions are gathered.
+	tickInterval = 50 * time.Millisecond
+	// checkInterval is the age from which a lock, a decision or a request is checked on, and the
 	// interval of those checks. They do not wait for each other, because a server may have stopped
 	// answering.
-	askEvery = int64(200 * time.Millisecond)
-	// doubtAfter is the age from which an intent is taken to wait for an outage.
-	doubtAfter = time.Second
+	checkInterval = int64(200 * time.Millisecond)
+	// inDoubtAge is the age from which an intent is taken to wait for an outage.
+	inDoubtAge = time.Second
 	// MaxActive bounds each of a partition's coordinators, locking transactions and waiting
 	// requests.
 	MaxActive = 16384
@@ -24,55 +24,55 @@ const (
 
 // Partition is the transaction state of a primary, for one reign and one partition count.
 type Partition struct {
-	// busy is 0 if no request needs to ask Admits. It counts the holdings, the waiters, and a state
-	// other than serving.
-	busy  int
-	state state
+	// blockers is 0 if no request needs to ask Admits. It counts the branches, the waiters, and a
+	// state other than stateServing.
+	blockers int
+	state    state
 
-	host   Host
-	stats  *Stats
-	own    Range
-	layout Layout
-	last   ID // the newest attempt or token
+	host     Host
+	stats    *Stats
+	ownRange Range
+	layout   Layout
+	lastID   ID // the newest attempt or token
 
-	// Times of the host's clock. overdueUntil has the latest end of an overdue holding for each
+	// Times of the host's clock. overdueUntil has the latest end of an overdue branch for each
 	// bucket of hashes, and is nil before the first.
-	opened, guardUntil int64
-	overdueUntil       *[overdueBuckets]int64
+	openedAt, guardUntil int64
+	overdueUntil         *[overdueBuckets]int64
 
 	locks lockTable
-	slots slots
+	slots slotAllocator
 
-	holdings  map[ID]*holding
-	running   map[ID]*attempt
+	branches  map[ID]*branch
+	attempts  map[ID]*attempt
 	decisions map[ID]*decision
-	// reservations has the holdings in the stage reserved, by Reservation.ID.
-	reservations map[uint64]*holding
+	// reservations has the branches in stageReserved, by Reservation.ID.
+	reservations map[uint64]*branch
 
 	// The lists give the tick a reproducible order. It removes the entries that have ended.
-	holdingList  []*holding
+	branchList   []*branch
 	decisionList []*decision
 	coordinators []*coordinator
 	waiters      []*waiter
 
-	coordinating, waiting int
-	doubts                int // holdings that are inDoubt
-	ticking               bool
+	activeCoordinators, activeWaiters int
+	inDoubtCount                      int // branches that are inDoubt
+	tickScheduled                     bool
 }
 
 type state uint8
 
 const (
-	loading state = iota
-	serving
-	closed
+	stateLoading state = iota
+	stateServing
+	stateClosed
 )
 
 // Open returns a Partition that loads its records. term must be random and not 0.
 func Open(host Host, stats *Stats, own Range, term uint64) *Partition {
 	p := OpenEmpty(host, stats, own, term)
 	if !plantedbug.Is(ServeBeforeLoad) {
-		p.state, p.busy = loading, 1
+		p.state, p.blockers = stateLoading, 1
 	}
 	p.load()
 	return p
@@ -81,27 +81,27 @@ func Open(host Host, stats *Stats, own Range, term uint64) *Partition {
 // OpenEmpty is Open for a primary that has found no record, and has had no transaction since.
 func OpenEmpty(host Host, stats *Stats, own Range, term uint64) *Partition {
 	return &Partition{
-		state: serving, host: host, stats: stats, own: own, layout: Layout{own: own}, last: ID{Term: term}, locks: newLockTable(),
-		holdings: map[ID]*holding{}, running: map[ID]*attempt{}, decisions: map[ID]*decision{},
-		reservations: map[uint64]*holding{}, opened: host.Now(),
+		state: stateServing, host: host, stats: stats, ownRange: own, layout: Layout{ownRange: own}, lastID: ID{Term: term}, locks: newLockTable(),
+		branches: map[ID]*branch{}, attempts: map[ID]*attempt{}, decisions: map[ID]*decision{},
+		reservations: map[uint64]*branch{}, openedAt: host.Now(),
 	}
 }
 
 // Range returns the hashes of the partition.
-func (p *Partition) Range() Range { return p.own }
+func (p *Partition) Range() Range { return p.ownRange }
 
 // Idle reports whether Admits is true for every request.
-func (p *Partition) Idle() bool { return p.busy == 0 }
+func (p *Partition) Idle() bool { return p.blockers == 0 }
 
 // Serving reports whether the records are loaded and the Partition is not closed.
-func (p *Partition) Serving() bool { return p.state == serving }
+func (p *Partition) Serving() bool { return p.state == stateServing }
 
 // Closed reports whether the Partition must be replaced.
-func (p *Partition) Closed() bool { return p.state == closed }
+func (p *Partition) Closed() bool { return p.state == stateClosed }
 
 // Unused reports whether it is as OpenEmpty returns it.
 func (p *Partition) Unused() bool {
-	return p.Idle() && p.slots.highest == 0 && p.last.Serial == 0
+	return p.Idle() && p.slots.highest == 0 && p.lastID.Serial == 0
 }
 
 // Complete reports whether the partition's log has its share of every decided transaction.
@@ -109,30 +109,30 @@ func (p *Partition) Complete() bool { return p.CompleteAt(p.host.Now()) }
 
 // CompleteAt is Complete for the transactions that were decided before a time of the host's clock.
 func (p *Partition) CompleteAt(at int64) bool {
-	return p.Serving() && !slices.ContainsFunc(p.holdingList, func(h *holding) bool { return h.mayWrite() && h.prepared <= at })
+	return p.Serving() && !slices.ContainsFunc(p.branchList, func(b *branch) bool { return b.mayWrite() && b.preparedAt <= at })
 }
 
 func (p *Partition) load() {
 	s := &Step{Kind: Load}
 	p.execute(s, func(o Outcome) {
 		if o != Executed {
-			p.after(tickEvery, p.load)
+			p.after(tickInterval, p.load)
 			return
 		}
 		p.slots.load(s.Loaded)
-		p.restore(s.Loaded[min(1, len(s.Loaded)):])
-		if p.state == loading {
-			p.state = serving
-			p.busy--
+		p.recoverRecords(s.Loaded[min(1, len(s.Loaded)):])
+		if p.state == stateLoading {
+			p.state = stateServing
+			p.blockers--
 			p.endWaits()
 		}
-		p.check()
+		p.tick()
 	})
 }
 
-// restore takes over the intents and decisions of earlier primaries.
-func (p *Partition) restore(records []Record) {
-	var intents []*holding
+// recoverRecords takes over the intents and decisions of earlier primaries.
+func (p *Partition) recoverRecords(records []Record) {
+	var intents []*branch
 	for _, record := range records {
 		r, _ := decodeRecord(record.Content) // ReadRecords has checked it
 		if r.mark == markDecision {
@@ -140,34 +140,34 @@ func (p *Partition) restore(records []Record) {
 			continue
 		}
 		// A restore into fewer partitions joins the intents of a transaction.
-		h := p.holdings[r.id]
-		if h == nil {
-			h = p.addHolding(r.id, r.home)
-			h.stage, h.prepared, h.checked, h.overdueAt = prepared, 0, h.since-askEvery, h.since
-			intents = append(intents, h)
+		b := p.branches[r.id]
+		if b == nil {
+			b = p.addBranch(r.id, r.home)
+			b.stage, b.preparedAt, b.queriedAt, b.overdueAt = stagePrepared, 0, b.createdAt-checkInterval, b.createdAt
+			intents = append(intents, b)
 		}
-		h.slots, h.effects = append(h.slots, Record{Slot: record.Slot}), append(h.effects, r.effects...)
-		h.locks = append(h.locks, slices.DeleteFunc(r.locks, func(l Lock) bool { return !p.own.Contains(l.Hash) })...)
+		b.deletions, b.effects = append(b.deletions, Record{Slot: record.Slot}), append(b.effects, r.effects...)
+		b.locks = append(b.locks, slices.DeleteFunc(r.locks, func(l Lock) bool { return !p.ownRange.Contains(l.Hash) })...)
 	}
-	for _, h := range intents {
-		p.claim(h)
+	for _, b := range intents {
+		p.enqueueClaim(b)
 	}
 }
 
 // Close ends all activity. The coordinators fail, and the waiting requests must ask again.
 func (p *Partition) Close() {
-	if p.state == closed {
+	if p.state == stateClosed {
 		return
 	}
-	p.state = closed
-	p.busy++
+	p.state = stateClosed
+	p.blockers++
 	for _, c := range p.coordinators {
 		c.fail(proto.ErrInvalidState)
 	}
-	for _, h := range p.holdingList {
-		h.answer(&Response{Status: Retry})
-		p.host.Reserve(-h.bytes)
-		h.bytes = 0
+	for _, b := range p.branchList {
+		b.answer(&Response{Status: Retry})
+		p.host.Reserve(-b.memoryBytes)
+		b.memoryBytes = 0
 	}
 	p.endWaits()
 }
@@ -178,17 +178,18 @@ func (p *Partition) execute(s *Step, done func(Outcome)) {
 		if o == Unknown && !plantedbug.Is(UnknownIsRejected) {
 			p.Close()
 		}
-		if p.state != closed {
+		if p.state != stateClosed {
 			done(o)
 		}
 	}
 	p.host.Execute(s)
 }
 
-// fence responds with a status once a new mutation has committed; see the package comment.
-func (p *Partition) fence(status Status, respond func(*Response)) {
+// respondAfterFence responds with a status once a new mutation has committed; see the package
+// comment.
+func (p *Partition) respondAfterFence(status Status, respond func(*Response)) {
 	p.host.Execute(&Step{Kind: Resolve, Unblocks: status == Aborted, Done: func(o Outcome) {
-		if o != Executed || p.state == closed {
+		if o != Executed || p.state == stateClosed {
 			status = Retry
 		}
 		respond(p.response(status))
@@ -197,7 +198,7 @@ func (p *Partition) fence(status Status, respond func(*Response)) {
 
 func (p *Partition) after(d time.Duration, fn func()) {
 	p.host.After(d, func() {
-		if p.state != closed {
+		if p.state != stateClosed {
 			fn()
 		}
 	})
@@ -210,7 +211,7 @@ func (p *Partition) send(r *Request, done func(*Response)) {
 		if resp == nil {
 			resp = &Response{Status: Retry}
 		}
-		if p.state != closed && done != nil {
+		if p.state != stateClosed && done != nil {
 			done(resp)
 		}
 	})
@@ -234,32 +235,32 @@ func (p *Partition) tryObserve(timestamp int64) bool {
 }
 
 func (p *Partition) response(s Status) *Response {
-	return &Response{Status: s, Count: p.own.Count, Timestamp: p.host.Timestamp()}
+	return &Response{Status: s, Count: p.ownRange.Count, Timestamp: p.host.Timestamp()}
 }
 
 // Handle takes a request of another partition, which it may keep. It calls respond once, possibly
 // before it returns.
 func (p *Partition) Handle(r *Request, respond func(*Response)) {
 	switch {
-	case p.state != serving || !p.own.Contains(r.Hash):
+	case p.state != stateServing || !p.ownRange.Contains(r.Hash):
 		respond(&Response{Status: Retry})
 	case r.Kind == KindLock:
-		p.lock(r, respond)
+		p.handleLock(r, respond)
 	case r.Kind == KindRead:
-		p.readMore(r, respond)
+		p.handleRead(r, respond)
 	case r.Kind == KindPrepare:
-		p.prepare(r, respond)
+		p.handlePrepare(r, respond)
 	case r.Kind == KindConfirm:
-		respond(p.response(p.confirm(r)))
+		respond(p.response(p.handleConfirm(r)))
 	case r.Kind == KindCommit:
-		p.commit(r, respond)
+		p.handleCommit(r, respond)
 	case r.Kind == KindAbort:
-		p.abort(p.holdings[r.ID])
+		p.abortBranch(p.branches[r.ID])
 		respond(p.response(OK))
 	case r.Kind == KindProbe:
-		respond(p.response(p.holdings[r.ID].probe()))
+		respond(p.response(p.branches[r.ID].probeStatus()))
 	case r.Kind == KindQuery:
-		p.query(r, respond)
+		p.handleQuery(r, respond)
 	default:
 		respond(p.response(Retry))
 	}
@@ -267,33 +268,33 @@ func (p *Partition) Handle(r *Request, respond func(*Response)) {
 
 // startTicking is called when a list has grown.
 func (p *Partition) startTicking() {
-	if !p.ticking {
-		p.ticking = true
-		p.after(tickEvery, func() {
-			p.ticking = false
-			p.check()
+	if !p.tickScheduled {
+		p.tickScheduled = true
+		p.after(tickInterval, func() {
+			p.tickScheduled = false
+			p.tick()
 		})
 	}
 }
 
-// check enforces the deadlines, and repeats the messages that may have been lost.
-func (p *Partition) check() {
+// tick enforces the deadlines, and repeats the messages that may have been lost.
+func (p *Partition) tick() {
 	now := p.host.Now()
 	for _, w := range p.waiters {
 		p.checkWaiter(w, now)
 	}
-	for _, h := range p.holdingList {
-		p.checkHolding(h, now)
-		p.checkDoubt(h, now)
+	for _, b := range p.branchList {
+		p.checkBranch(b, now)
+		p.markIfInDoubt(b, now)
 	}
 	for _, c := range p.coordinators {
 		c.check(now)
 	}
 	p.checkDecisions(now)
 	p.waiters = slices.DeleteFunc(p.waiters, func(w *waiter) bool { return w.resume == nil })
-	p.holdingList = slices.DeleteFunc(p.holdingList, func(h *holding) bool { return h.stage == ended })
-	p.coordinators = slices.DeleteFunc(p.coordinators, func(c *coordinator) bool { return c.ended })
-	if len(p.waiters)+len(p.holdingList)+len(p.coordinators)+len(p.decisionList) > 0 {
+	p.branchList = slices.DeleteFunc(p.branchList, func(b *branch) bool { return b.stage == stageEnded })
+	p.coordinators = slices.DeleteFunc(p.coordinators, func(c *coordinator) bool { return c.hasEnded })
+	if len(p.waiters)+len(p.branchList)+len(p.coordinators)+len(p.decisionList) > 0 {
 		p.startTicking()
 	}
 }
@@ -308,14 +309,14 @@ type Doubt struct {
 // Doubts returns the intents and decisions of a minimum age.
 func (p *Partition) Doubts(age time.Duration) (list []Doubt) {
 	now := p.host.Now()
-	for _, h := range p.holdingList {
-		if d := h.doubt(now); h.stage == prepared && d.Age >= age {
+	for _, b := range p.branchList {
+		if d := b.doubt(now); b.stage == stagePrepared && d.Age >= age {
 			list = append(list, d)
 		}
 	}
 	for _, d := range p.decisionList {
-		if waited := time.Duration(now - d.since); len(d.pending) > 0 && waited >= age {
-			list = append(list, Doubt{Partition: d.pending[0].Index, Age: waited})
+		if waited := time.Duration(now - d.createdAt); len(d.unacknowledged) > 0 && waited >= age {
+			list = append(list, Doubt{Partition: d.unacknowledged[0].Index, Age: waited})
 		}
 	}
 	return list
@@ -324,11 +325,11 @@ func (p *Partition) Doubts(age time.Duration) (list []Doubt) {
 // Leftover describes the state of a Partition that should have none, or returns "".
 func (p *Partition) Leftover() string {
 	switch {
-	case p.state != serving:
+	case p.state != stateServing:
 		return "not serving"
-	case p.busy+p.doubts > 0 || len(p.locks.hashes)+len(p.locks.clients) > 0 || p.locks.whole.head != nil:
+	case p.blockers+p.inDoubtCount > 0 || len(p.locks.byHash)+len(p.locks.byClient) > 0 || p.locks.wholePartition.head != nil:
 		return "locks"
-	case p.coordinating+len(p.running) > 0:
+	case p.activeCoordinators+len(p.attempts) > 0:
 		return "coordinators"
 	case len(p.decisions) > 0 || len(p.slots.free) != int(p.slots.highest):
 		return "records"

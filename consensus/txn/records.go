@@ -69,15 +69,15 @@ func Narrow(content []byte, keep func(hash uint64) bool, filter func(effects []b
 		return content, err
 	}
 	locks := slices.DeleteFunc(r.locks, func(l Lock) bool { return !keep(l.Hash) })
-	return append(intentHead(r.id, r.home, locks), filter(r.effects)...), nil
+	return append(encodeIntentHeader(r.id, r.home, locks), filter(r.effects)...), nil
 }
 
-func intentHead(id ID, home int32, locks []Lock) []byte {
+func encodeIntentHeader(id ID, home int32, locks []Lock) []byte {
 	head := append(make([]byte, 0, 32+lockLen*len(locks)), markIntent)
 	return appendLocks(varint.Append(appendID(head, id), uint64(home)), locks)
 }
 
-func decisionContent(id ID, participants []Range) []byte {
+func encodeDecision(id ID, participants []Range) []byte {
 	content := append(make([]byte, 0, 24+4*len(participants)), markDecision)
 	content = varint.Append(appendID(content, id), uint64(len(participants)))
 	for _, r := range participants {
@@ -117,15 +117,15 @@ func decodeRecord(content []byte) (storedRecord, error) {
 	return r, d.err()
 }
 
-// slots allocates the slots of a partition. A slot is freed when its deletion is committed.
-type slots struct {
+// slotAllocator allocates the slots of a partition. A slot is freed when its deletion is committed.
+type slotAllocator struct {
 	free    []uint32
 	highest uint32
 	bound   uint32 // of the committed directory
 }
 
 // load takes the result of ReadRecords.
-func (s *slots) load(records []Record) {
+func (s *slotAllocator) load(records []Record) {
 	if len(records) == 0 {
 		return
 	}
@@ -140,8 +140,8 @@ func (s *slots) load(records []Record) {
 	}
 }
 
-// fill returns the records that store a content in a free slot.
-func (s *slots) fill(content []byte) []Record {
+// allocate returns the records that store a content in a free slot.
+func (s *slotAllocator) allocate(content []byte) []Record {
 	var slot uint32
 	if n := len(s.free); n > 0 {
 		slot, s.free = s.free[n-1], s.free[:n-1]
@@ -155,8 +155,8 @@ func (s *slots) fill(content []byte) []Record {
 	return []Record{{slot, content}, Directory(s.highest)}
 }
 
-// filled takes the outcome of the step with the records from fill.
-func (s *slots) filled(records []Record, executed bool) {
+// finishAllocation takes the outcome of the step with the records from allocate.
+func (s *slotAllocator) finishAllocation(records []Record, executed bool) {
 	if !executed {
 		s.free = append(s.free, records[0].Slot)
 	} else if len(records) > 1 {
@@ -164,8 +164,8 @@ func (s *slots) filled(records []Record, executed bool) {
 	}
 }
 
-// emptied takes the records of a committed deletion.
-func (s *slots) emptied(records []Record) {
+// release takes the records of a committed deletion.
+func (s *slotAllocator) release(records []Record) {
 	for _, r := range records {
 		s.free = append(s.free, r.Slot)
 	}

@@ -26,57 +26,57 @@ type Reservation struct {
 	Hold time.Duration
 }
 
-// reservation is the state of a holding's Reservation.
-type reservation struct {
+// reservationState is the state of a branch's Reservation.
+type reservationState struct {
 	Reservation
-	until, limit int64    // by the host's clock; 0 before the locks are first reserved
-	inherited    []*claim // of the holdings that it has taken over
+	expiresAt, maxExpiresAt int64    // by the host's clock; 0 before the locks are first reserved
+	inheritedClaims         []*claim // of the branches that it has taken over
 }
 
-// keep ends a transaction without writes at a participant, and reserves its locks if it has asked
-// for that.
-func (p *Partition) keep(h *holding) {
-	r, now := &h.reservation, p.host.Now()
-	if r.limit == 0 {
-		r.limit = now + int64(MaxReservation)
+// reserveOrRelease ends a transaction without writes at a participant, and reserves its locks if it
+// has asked for that.
+func (p *Partition) reserveOrRelease(b *branch) {
+	r, now := &b.reservation, p.host.Now()
+	if r.maxExpiresAt == 0 {
+		r.maxExpiresAt = now + int64(MaxReservation)
 	}
-	r.until = min(max(r.until, now+int64(r.Hold)), r.limit)
-	if r.ID == 0 || r.until <= now || p.reservations[r.ID] != nil {
-		p.release(h, nil)
+	r.expiresAt = min(max(r.expiresAt, now+int64(r.Hold)), r.maxExpiresAt)
+	if r.ID == 0 || r.expiresAt <= now || p.reservations[r.ID] != nil {
+		p.releaseBranch(b, nil)
 		return
 	}
-	delete(p.holdings, h.id)
-	h.stage, p.reservations[r.ID] = reserved, h
-	p.unblockReads(h)
-	p.after(time.Duration(r.until-now), func() {
-		if h.stage == reserved && !plantedbug.Is(KeepReservations) {
-			p.release(h, nil)
+	delete(p.branches, b.id)
+	b.stage, p.reservations[r.ID] = stageReserved, b
+	p.unblockReads(b)
+	p.after(time.Duration(r.expiresAt-now), func() {
+		if b.stage == stageReserved && !plantedbug.Is(KeepReservations) {
+			p.releaseBranch(b, nil)
 		}
 	})
 }
 
-// takeOver grants a new holding its locks in the place of its client's reservation, and reports
-// whether it did. If one of its other locks is taken, the reservation ends instead: waiting for
-// that lock ahead of the claims that wait for the reserved ones could deadlock.
-func (p *Partition) takeOver(h *holding) bool {
-	old := p.reservations[h.reservation.ID]
+// takeOverReservation grants a new branch its locks in the place of its client's reservation, and
+// reports whether it did. If one of its other locks is taken, the reservation ends instead: waiting
+// for that lock ahead of the claims that wait for the reserved ones could deadlock.
+func (p *Partition) takeOverReservation(b *branch) bool {
+	old := p.reservations[b.reservation.ID]
 	if old == nil {
 		return false
 	}
-	if !p.locks.extend(&h.claim, h.locks, old) {
-		p.release(old, nil)
+	if !p.locks.extend(&b.claim, b.locks, old) {
+		p.releaseBranch(old, nil)
 		return false
 	}
-	r := &h.reservation
-	r.until, r.limit, r.inherited = old.reservation.until, old.reservation.limit, old.reservation.inherited
+	r := &b.reservation
+	r.expiresAt, r.maxExpiresAt, r.inheritedClaims = old.reservation.expiresAt, old.reservation.maxExpiresAt, old.reservation.inheritedClaims
 	if len(old.claim.entries) > 0 {
-		r.inherited = append(r.inherited, &old.claim)
+		r.inheritedClaims = append(r.inheritedClaims, &old.claim)
 	}
-	for _, c := range r.inherited {
-		c.holding = h
+	for _, c := range r.inheritedClaims {
+		c.branch = b
 	}
-	h.claim.holding, h.locks, h.bytes = h, Distinct(slices.Concat(h.locks, old.locks)), h.bytes+old.bytes
-	old.bytes = 0
-	p.forget(old)
+	b.claim.branch, b.locks, b.memoryBytes = b, Distinct(slices.Concat(b.locks, old.locks)), b.memoryBytes+old.memoryBytes
+	old.memoryBytes = 0
+	p.removeBranch(old)
 	return true
 }
