@@ -25,96 +25,96 @@ const (
 	loopBudget = 3000
 
 	// A miss costs as much as reading some hundred records. From the second one on, each therefore
-	// fetches the following records of its key too, until maxAheadBytes have been fetched.
-	aheadRows     = 256
-	aheadBytes    = 64 << 10
-	maxAheadBytes = 16 << 20
+	// fetches the following records of its key too, until maxReadAheadBytes have been fetched.
+	readAheadRows     = 256
+	readAheadBytes    = 64 << 10
+	maxReadAheadBytes = 16 << 20
 
-	// workerWait is the interval at which an evaluation without a worker checks its locks, and thus
-	// its deadline.
-	workerWait = 100 * time.Millisecond
+	// workerCheckInterval is the interval at which an evaluation without a worker checks its locks,
+	// and thus its deadline.
+	workerCheckInterval = 100 * time.Millisecond
 	// maxTrials limits the trials of a script that have ended while it was fetching records.
 	maxTrials = 3
 )
 
-const errUnlocked keystore.LimitError = "the command has used a key that it does not declare; it had no effect"
+const errUndeclaredKey keystore.LimitError = "the command has used a key that it does not declare; it had no effect"
 
-// smallWorks has the Works that have completed an evaluation on a loop, which bounds their buffers.
-var smallWorks = sync.Pool{New: func() any { return new(redis.Work) }}
+// workPool has the Works that have completed an evaluation on a loop, which bounds their buffers.
+var workPool = sync.Pool{New: func() any { return new(redis.Work) }}
 
 var errCancelled = errors.New("the attempt has ended")
 
 // evaluation runs the commands of an attempt.
 type evaluation struct {
 	plan
-	request *proto.RedisRequest
-	write   bool
-	limited bool // it needs a worker to compute for long
+	request        *proto.RedisRequest
+	mayWrite       bool
+	hasWorkerLimit bool // it needs a worker to compute for long
 
-	env     rrdb.Env
-	work    *redis.Work
-	cache   records
-	arrived [][]byte // entries that the cache lacks yet
+	env            rrdb.Env
+	work           *redis.Work
+	cache          recordCache
+	pendingEntries [][]byte // entries that the cache lacks yet
 
-	next          func() (struct{}, bool) // nil until it runs as a coroutine
-	stop          func()                  // nil unless that is paused
-	pause         func(struct{}) bool
-	needsWorker   bool // it has paused for one, and not for records
-	asked         *share
-	question      []byte
-	misses, ahead int // ahead counts the bytes that they have fetched
+	next              func() (struct{}, bool) // nil until it runs as a coroutine
+	stop              func()                  // nil unless that is paused
+	pause             func(struct{}) bool
+	needsWorker       bool // it has paused for one, and not for records
+	fetchShare        *share
+	fetchPayload      []byte
+	misses, missBytes int // missBytes counts the bytes that they have fetched
 
-	result  Result
-	written int // bytes
+	result     Result
+	writeBytes int // bytes
 }
 
 // begin fixes the time, which must not precede that by which a participant has omitted expired
 // records.
 func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
-	e.env, e.work = *env, smallWorks.Get().(*redis.Work)
+	e.env, e.work = *env, workPool.Get().(*redis.Work)
 	e.env.Watches, e.env.KeyCache, e.env.TracksExpiry = nil, keycache.Cache{}, tracksExpiry
 	w := e.work
 	w.Env = &e.env
 	if now > w.Now() {
 		e.env.NowEpoch, e.env.NowMillis = engine.EpochSeconds(1000*now), uint16(now%1000)
 	}
-	w.Store, w.ReadOnly, w.MaxRecords = &e.cache, !e.write, keystore.MaxRecords
-	w.Locked = func(hashKey []byte) bool { return e.owner(hashKey, false) != nil }
+	w.Store, w.ReadOnly, w.MaxRecords = &e.cache, !e.mayWrite, keystore.MaxRecords
+	w.Locked = func(hashKey []byte) bool { return e.lockingShare(hashKey, false) != nil }
 	e.cache.fetch = e.fetch
 }
 
-// load adds the entries that have arrived to the cache, and returns their size. A malformed one is
-// missed later.
-func (e *evaluation) load() (size int) {
+// loadPendingEntries adds the entries that have arrived to the cache, and returns their size. A
+// malformed one is missed later.
+func (e *evaluation) loadPendingEntries() (size int) {
 	if e.cache.points == nil {
 		keys := 0
-		for _, s := range e.order {
+		for _, s := range e.shareList {
 			keys += len(s.locks)
 		}
 		e.cache.points = make(map[string][]byte, keys)
 	}
-	for _, entries := range e.arrived {
+	for _, entries := range e.pendingEntries {
 		e.cache.load(entries)
 		size += len(entries)
 	}
-	e.arrived = nil
+	e.pendingEntries = nil
 	return size
 }
 
 // runOnLoop reports whether the evaluation is complete.
 func (e *evaluation) runOnLoop() bool {
-	e.load()
+	e.loadPendingEntries()
 	w := e.work
 	w.Tier, w.Budget = engine.TierCache, loopBudget
 	w.Evaluate(e.request)
 	if w.Blocked {
 		return false
 	}
-	e.collect()
+	e.collectResults()
 	e.result.Reply, e.result.Lookups = bytes.Clone(e.result.Reply), e.result.Lookups.Clone()
 	w.Env, w.Store, w.Locked, w.Reply, w.ReplyRoom = nil, nil, nil, nil, nil
 	w.Begin(nil)
-	smallWorks.Put(w)
+	workPool.Put(w)
 	return true
 }
 
@@ -133,9 +133,9 @@ func (e *evaluation) resume() {
 
 func (e *evaluation) run(pause func(struct{}) bool) {
 	e.pause = pause
-	e.load()
+	e.loadPendingEntries()
 	w := e.work
-	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.limited
+	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.hasWorkerLimit
 	for range maxTrials {
 		misses := e.misses
 		w.Repeat(w)
@@ -154,55 +154,55 @@ func (e *evaluation) run(pause func(struct{}) bool) {
 		w.Trial = false
 		w.Evaluate(e.request)
 	}
-	e.collect()
+	e.collectResults()
 }
 
-// ask pauses until a participant has answered some queries. It returns false if the attempt has
-// ended instead.
-func (e *evaluation) ask(s *share, queries ...query) bool {
-	e.setQuestion(s, queries...)
+// awaitFetch pauses until a participant has answered some queries. It returns false if the attempt
+// has ended instead.
+func (e *evaluation) awaitFetch(s *share, queries ...query) bool {
+	e.setFetchRequest(s, queries...)
 	return e.pause(struct{}{})
 }
 
-func (e *evaluation) setQuestion(s *share, queries ...query) {
-	e.asked, e.question = s, varint.Append([]byte{mark, kindFetch}, uint64(e.env.ConfirmedNow()))
+func (e *evaluation) setFetchRequest(s *share, queries ...query) {
+	e.fetchShare, e.fetchPayload = s, varint.Append([]byte{payloadMarker, kindFetch}, uint64(e.env.ConfirmedNow()))
 	for i := range queries {
-		e.question = queries[i].append(e.question)
+		e.fetchPayload = queries[i].append(e.fetchPayload)
 	}
 }
 
-// fetch is records.fetch.
+// fetch is recordCache.fetch.
 func (e *evaluation) fetch(q query) (engine.Outcome, error) {
 	if e.work.OnLoop() {
 		return engine.WouldBlock, nil
 	}
-	s := e.owner(hashKeyOf(q.lower), false)
+	s := e.lockingShare(hashKeyOf(q.lower), false)
 	if s == nil {
-		return engine.Failed, errUnlocked
+		return engine.Failed, errUndeclaredKey
 	}
 	queries := []query{q}
-	if e.misses++; e.misses > 1 && e.ahead < maxAheadBytes {
-		if prefix := keystore.KeyPrefix(q.lower); q.rows == 0 && prefix != nil {
-			queries = append(queries, query{lower: q.lower, upper: engine.AppendNext(nil, prefix), rows: aheadRows, bytes: aheadBytes})
-		} else if q.rows > 0 && q.rows < aheadRows {
-			queries[0].rows, queries[0].bytes = aheadRows, aheadBytes
+	if e.misses++; e.misses > 1 && e.missBytes < maxReadAheadBytes {
+		if prefix := keystore.KeyPrefix(q.lower); q.rowLimit == 0 && prefix != nil {
+			queries = append(queries, query{lower: q.lower, upper: engine.AppendNext(nil, prefix), rowLimit: readAheadRows, byteLimit: readAheadBytes})
+		} else if q.rowLimit > 0 && q.rowLimit < readAheadRows {
+			queries[0].rowLimit, queries[0].byteLimit = readAheadRows, readAheadBytes
 		}
 	}
-	if !e.ask(s, queries...) {
+	if !e.awaitFetch(s, queries...) {
 		return engine.Failed, errCancelled
 	}
-	e.ahead += e.load()
+	e.missBytes += e.loadPendingEntries()
 	return engine.Found, nil
 }
 
-// collect takes the results out of the Work, and frees the records.
-func (e *evaluation) collect() {
+// collectResults takes the results out of the Work, and frees the records.
+func (e *evaluation) collectResults() {
 	w := e.work
 	if w.Err != nil {
 		w.Refuse("ERR a record cannot be read: " + w.Err.Error())
 	} else if refusal := e.divideWrites(); refusal != "" {
 		w.Refuse(refusal)
-		for _, s := range e.order {
+		for _, s := range e.shareList {
 			s.writes = nil
 		}
 	}
@@ -210,12 +210,12 @@ func (e *evaluation) collect() {
 	if access := w.TakeAccess(); access != nil {
 		e.divideAccess(access)
 	}
-	e.work, e.cache = nil, records{}
+	e.work, e.cache = nil, recordCache{}
 }
 
 func (e *evaluation) divideWrites() (refusal string) {
-	if e.written = e.work.Size(); e.written > maxWriteBytes {
-		return tooLarge
+	if e.writeBytes = e.work.Size(); e.writeBytes > maxWriteBytes {
+		return tooLargeError
 	}
 	divided := e.work.DivideEffects(func(raw []byte) *[]byte {
 		hash, sort, _ := engine.SplitKey(raw)
@@ -223,32 +223,32 @@ func (e *evaluation) divideWrites() (refusal string) {
 			refusal = redis.EmptyKey
 			return nil
 		}
-		s := e.owner(hash, true)
+		s := e.lockingShare(hash, true)
 		if s == nil {
 			return nil
 		}
 		if s.writes == nil {
-			s.writes = append(make([]byte, 0, e.written/len(e.order)), mark)
+			s.writes = append(make([]byte, 0, e.writeBytes/len(e.shareList)), payloadMarker)
 		}
 		return &s.writes
 	})
 	if !divided {
-		return cmp.Or(refusal, "ERR "+string(errUnlocked))
+		return cmp.Or(refusal, "ERR "+string(errUndeclaredKey))
 	}
 	return ""
 }
 
-// divideAccess gives each participant the reads that it must track. One with writes learns them with
-// those, because their order decides which keys stay tracked.
+// divideAccess gives each participant the reads that it must track. One with writes learns them
+// with those, because their order decides which keys stay tracked.
 func (e *evaluation) divideAccess(a *redis.Access) {
 	notes := map[*share][]byte{}
-	for _, s := range e.order {
+	for _, s := range e.shareList {
 		if a.TooMany || s.writes != nil {
 			notes[s] = appendAccess(nil, a)
 		}
 	}
 	for i := range a.Reads {
-		if s := e.owner(keystore.HashKey(a.Reads[i].Name), false); s != nil {
+		if s := e.lockingShare(keystore.HashKey(a.Reads[i].Name), false); s != nil {
 			if notes[s] == nil {
 				notes[s] = appendAccess(nil, a)
 			}
@@ -257,9 +257,9 @@ func (e *evaluation) divideAccess(a *redis.Access) {
 	}
 	for s, note := range notes {
 		if s.writes == nil {
-			s.tracked = append([]byte{mark, kindTrack}, note...)
+			s.trackPayload = append([]byte{payloadMarker, kindTrack}, note...)
 		} else {
-			s.writes = append(keystore.AppendNote([]byte{mark}, note), Effects(s.writes)...)
+			s.writes = append(keystore.AppendNote([]byte{payloadMarker}, note), Effects(s.writes)...)
 		}
 	}
 }

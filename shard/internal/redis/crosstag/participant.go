@@ -22,60 +22,60 @@ const (
 	previewCost = 8
 )
 
-// errEnough ends a rehearsal within a command, whose further records are fetched when needed.
-const errEnough keystore.LimitError = "the result is full"
+// errResultFull ends a rehearsal within a command, whose further records are fetched when needed.
+const errResultFull keystore.LimitError = "the result is full"
 
-// source reads the records of a participant as they will be after its writes in flight.
-type source struct {
-	store   engine.Reader
-	flight  keystore.Flight
-	tier    engine.Tier
-	now     uint32 // records that have expired by then may be omitted
-	outline bool
-	result  []byte
+// recordSource reads the records of a participant as they will be after its writes in flight.
+type recordSource struct {
+	store        engine.Reader
+	flight       keystore.Flight
+	tier         engine.Tier
+	now          uint32 // records that have expired by then may be omitted
+	omitsStrings bool
+	result       []byte
 
-	cache  records // of a rehearsal
-	env    rrdb.Env
-	parser resp.Parser
-	gets   engine.GetBatch
-	rows   engine.Rows
-	list   []row
+	cache     recordCache // of a rehearsal
+	env       rrdb.Env
+	parser    resp.Parser
+	gets      engine.GetBatch
+	rows      engine.Rows
+	queryRows []row
 }
 
-var sources = sync.Pool{New: func() any {
-	s := new(source)
+var sourcePool = sync.Pool{New: func() any {
+	s := new(recordSource)
 	s.cache.fetch = s.fetchForRehearsal
 	return s
 }}
 
-// maxReused is the size of the result up to which the buffers of a source are kept.
-const maxReused = 64 << 10
+// maxReusedBytes is the size of the result up to which the buffers of a recordSource are kept.
+const maxReusedBytes = 64 << 10
 
-func (s *source) release() {
-	if len(s.result) > maxReused {
+func (s *recordSource) release() {
+	if len(s.result) > maxReusedBytes {
 		return
 	}
 	clear(s.cache.points)
 	clear(s.parser.Words[:cap(s.parser.Words)]) // views of a payload
-	s.store, s.flight, s.env, s.cache.spans, s.cache.keySpans = nil, nil, rrdb.Env{}, nil, nil
-	sources.Put(s)
+	s.store, s.flight, s.env, s.cache.spans, s.cache.keyOnlySpans = nil, nil, rrdb.Env{}, nil, nil
+	sourcePool.Put(s)
 }
 
 // Read executes the payload of a Read step in a Work that is prepared for the partition, and leaves
 // no write in it. The result is invalid if that is Blocked or has failed with Err. access, unless
 // nil, has reads that the partition must track.
 func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access) {
-	s, env := sources.Get().(*source), work.Env
+	s, env := sourcePool.Get().(*recordSource), work.Env
 	defer s.release()
 	s.store, s.flight, s.tier, s.now = work.Store, work.Flight, work.Tier, env.ConfirmedNow()
 	s.result = append(s.result[:0], make([]byte, headerLen)...)
-	h := header{tracksExpiry: env.TracksExpiry}
+	h := resultHeader{tracksExpiry: env.TracksExpiry}
 	if !env.Unconfirmed {
-		h.now = work.Now()
+		h.nowMillis = work.Now()
 	}
 	d := varint.Decoder{Rest: payload[1:]}
 	kind := d.Uint()
-	s.outline = kind == kindOutline
+	s.omitsStrings = kind == kindOutline
 	switch kind {
 	case kindRehearse, kindOutline:
 		s.rehearse(work, d.Rest, &h)
@@ -87,15 +87,15 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	default:
 		work.Native(0, func() bool { return false })
 	}
-	h.put(s.result)
-	if len(s.result) > maxReused {
+	h.encode(s.result)
+	if len(s.result) > maxReusedBytes {
 		return s.result, access
 	}
 	return bytes.Clone(s.result), access
 }
 
 // rehearse runs commands until the result is full. The home sends the others again.
-func (s *source) rehearse(work *redis.Work, commands []byte, h *header) {
+func (s *recordSource) rehearse(work *redis.Work, commands []byte, h *resultHeader) {
 	env := work.Env
 	s.env = *env
 	s.env.KeyCache = keycache.Cache{} // the home has none, and would read other records
@@ -106,17 +106,17 @@ func (s *source) rehearse(work *redis.Work, commands []byte, h *header) {
 	s.parser.Reset()
 	s.parser.MaxBytes = len(commands)
 	work.Native(0, func() (keep bool) {
-		for h.rehearsed < len(commands) && len(s.result) < roundBytes && !work.Stopped() {
-			n, _, err := s.parser.Next(commands[h.rehearsed:])
+		for h.rehearsedBytes < len(commands) && len(s.result) < maxRoundBytes && !work.Stopped() {
+			n, _, err := s.parser.Next(commands[h.rehearsedBytes:])
 			if err != nil || n == 0 {
 				break
 			}
-			h.rehearsed += n
+			h.rehearsedBytes += n
 			switch words := s.parser.Words; {
 			case len(words) == 1:
 				s.preview(work, words[0])
 			case isWatch(words):
-				h.modified = h.modified || !work.WatchIntact(words[1], words[2])
+				h.watchBroken = h.watchBroken || !work.WatchIntact(words[1], words[2])
 				work.Open(words[1]).Exists()
 			default:
 				work.Rehearse(words)
@@ -128,12 +128,12 @@ func (s *source) rehearse(work *redis.Work, commands []byte, h *header) {
 
 func isWatch(words [][]byte) bool { return len(words) == 3 && string(words[0]) == redis.Watched }
 
-func (s *source) preview(work *redis.Work, name []byte) {
-	q := query{rows: previewRows, bytes: previewBytes}
-	if q.lower, q.upper = work.Preview(name); q.lower != nil && s.cache.covering(hashKeyOf(q.lower), &q) == nil {
+func (s *recordSource) preview(work *redis.Work, name []byte) {
+	q := query{rowLimit: previewRows, byteLimit: previewBytes}
+	if q.lower, q.upper = work.Preview(name); q.lower != nil && s.cache.coveringSpan(hashKeyOf(q.lower), &q) == nil {
 		outcome, err := s.fetchForRehearsal(q)
 		stopUnlessFound(work, outcome, err)
-		work.Spend(previewCost + len(s.list))
+		work.Spend(previewCost + len(s.queryRows))
 	}
 }
 
@@ -145,35 +145,35 @@ func stopUnlessFound(work *redis.Work, outcome engine.Outcome, err error) {
 	}
 }
 
-// fetchForRehearsal is records.fetch.
-func (s *source) fetchForRehearsal(q query) (engine.Outcome, error) {
+// fetchForRehearsal is recordCache.fetch.
+func (s *recordSource) fetchForRehearsal(q query) (engine.Outcome, error) {
 	at := len(s.result)
-	if at >= 2*roundBytes {
-		return engine.Failed, errEnough
+	if at >= 2*maxRoundBytes {
+		return engine.Failed, errResultFull
 	}
-	outcome, err := s.answer(&q)
+	outcome, err := s.answerQuery(&q)
 	s.cache.load(s.result[at:])
 	return outcome, err
 }
 
 // fetchAll answers the queries of the home. It returns false, for redis.Work.Native.
-func (s *source) fetchAll(work *redis.Work, d *varint.Decoder) (keep bool) {
+func (s *recordSource) fetchAll(work *redis.Work, d *varint.Decoder) (keep bool) {
 	s.now = min(s.now, uint32(d.Uint()))
 	for d.More() && !work.Stopped() {
 		q := decodeQuery(d)
 		if !d.Failed {
-			outcome, err := s.answer(&q)
+			outcome, err := s.answerQuery(&q)
 			stopUnlessFound(work, outcome, err)
-			work.Spent += len(s.list) // the limits of a query keep it short enough for the loop
+			work.Spent += len(s.queryRows) // the limits of a query keep it short enough for the loop
 		}
 	}
 	return false
 }
 
-// answer appends the entry for a query to the result. Found means success.
-func (s *source) answer(q *query) (engine.Outcome, error) {
-	s.list = s.list[:0]
-	if q.rows > 0 {
+// answerQuery appends the entry for a query to the result. Found means success.
+func (s *recordSource) answerQuery(q *query) (engine.Outcome, error) {
+	s.queryRows = s.queryRows[:0]
+	if q.rowLimit > 0 {
 		return s.answerRange(*q)
 	}
 	outcome, value, inFlight := engine.NotFound, []byte(nil), false
@@ -188,7 +188,7 @@ func (s *source) answer(q *query) (engine.Outcome, error) {
 	}
 	switch outcome {
 	case engine.Found:
-		q.keysOnly = s.outline && len(keystore.KeyPrefix(q.lower)) == len(q.lower)
+		q.keysOnly = s.omitsStrings && len(keystore.KeyPrefix(q.lower)) == len(q.lower)
 		s.result = varint.AppendBytes(varint.AppendBytes(append(s.result, entryPresent), q.lower), q.valueOf(value))
 	case engine.NotFound:
 		s.result = varint.AppendBytes(append(s.result, entryAbsent), q.lower)
@@ -198,7 +198,7 @@ func (s *source) answer(q *query) (engine.Outcome, error) {
 	return engine.Found, nil
 }
 
-func (s *source) answerRange(q query) (engine.Outcome, error) {
+func (s *recordSource) answerRange(q query) (engine.Outcome, error) {
 	it, err := s.store.NewIterator(engine.IterOptions{
 		Lower: q.lower, Upper: q.upper, Reverse: q.reverse, Tier: s.tier, SkipTombstones: true, Now: s.now,
 	})
@@ -207,39 +207,39 @@ func (s *source) answerRange(q query) (engine.Outcome, error) {
 	}
 	defer it.Close()
 	more := true
-	for more && len(s.list) == 0 {
+	for more && len(s.queryRows) == 0 {
 		var outcome engine.Outcome
-		more, outcome, err = it.Next(&s.rows, engine.SliceLimit{MaxRows: q.rows, MaxBytes: q.bytes, KeysOnly: q.keysOnly})
+		more, outcome, err = it.Next(&s.rows, engine.SliceLimit{MaxRows: q.rowLimit, MaxBytes: q.byteLimit, KeysOnly: q.keysOnly})
 		if outcome != engine.Found {
 			return outcome, err
 		}
 		for c := s.rows.Cursor(); c.Next(); {
-			s.list = append(s.list, row{c.Key, c.Value})
+			s.queryRows = append(s.queryRows, row{c.Key, c.Value})
 		}
 	}
 	if q.reverse {
-		slices.Reverse(s.list)
+		slices.Reverse(s.queryRows)
 	}
 	if more && q.reverse {
-		q.lower = s.list[0].key
+		q.lower = s.queryRows[0].key
 	} else if more {
-		q.upper = successor(s.list[len(s.list)-1].key)
+		q.upper = successor(s.queryRows[len(s.queryRows)-1].key)
 	}
-	s.addFlight(&q)
-	s.result = varint.AppendBytes(varint.AppendBytes(append(s.result, entrySpan, bit(q.keysOnly)), q.lower), q.upper)
-	s.result = varint.Append(s.result, uint64(len(s.list)))
-	for _, r := range s.list {
+	s.mergeWritesInFlight(&q)
+	s.result = varint.AppendBytes(varint.AppendBytes(append(s.result, entrySpan, boolByte(q.keysOnly)), q.lower), q.upper)
+	s.result = varint.Append(s.result, uint64(len(s.queryRows)))
+	for _, r := range s.queryRows {
 		s.result = varint.AppendBytes(varint.AppendBytes(s.result, r.key), r.value)
 	}
 	return engine.Found, nil
 }
 
-// addFlight applies the writes in flight to the stored rows of a range.
-func (s *source) addFlight(q *query) {
+// mergeWritesInFlight applies the writes in flight to the stored rows of a range.
+func (s *recordSource) mergeWritesInFlight(q *query) {
 	if s.flight == nil {
 		return
 	}
-	index, stored := s.flight.Keys(), s.list
+	index, stored := s.flight.Keys(), s.queryRows
 	var merged []row
 	for key := index.Above(q.lower, true); key != nil && bytes.Compare(key, q.upper) < 0; key = index.Above(key, false) {
 		outcome, value, inFlight := s.flight.Look(key)
@@ -247,12 +247,12 @@ func (s *source) addFlight(q *query) {
 			continue
 		}
 		i, replaced := slices.BinarySearchFunc(stored, key, func(r row, key []byte) int { return bytes.Compare(r.key, key) })
-		merged, stored = append(merged, stored[:i]...), stored[i+int(bit(replaced)):]
+		merged, stored = append(merged, stored[:i]...), stored[i+int(boolByte(replaced)):]
 		if outcome == engine.Found {
 			merged = append(merged, row{key, q.valueOf(value)})
 		}
 	}
-	if len(merged) > 0 || len(stored) < len(s.list) {
-		s.list = append(merged, stored...)
+	if len(merged) > 0 || len(stored) < len(s.queryRows) {
+		s.queryRows = append(merged, stored...)
 	}
 }

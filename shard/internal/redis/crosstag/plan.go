@@ -13,9 +13,9 @@ import (
 
 // plan divides a request among the partitions.
 type plan struct {
-	layout txn.Layout
-	shares map[txn.Range]*share
-	order  []*share
+	layout    txn.Layout
+	shares    map[txn.Range]*share
+	shareList []*share
 	// refusal, unless empty, is the error for the whole request. The plan then has only the home.
 	refusal string
 
@@ -25,26 +25,26 @@ type plan struct {
 
 // share is the part of a plan for one partition.
 type share struct {
-	of    txn.Range
-	locks []txn.Lock // distinct and in order, once the plan is complete
+	hashRange txn.Range
+	locks     []txn.Lock // distinct and in order, once the plan is complete
 	// rehearsal is a payload with the commands that the partition has yet to rehearse.
-	rehearsal []byte
-	writes    []byte
-	tracked   []byte
+	rehearsal    []byte
+	writes       []byte
+	trackPayload []byte
 }
 
 // maxRehearsedWord is the length above which an argument is left out of a rehearsal. Such a word is
 // a value, on which the reads hardly depend.
 const maxRehearsedWord = 256
 
-var spread = keystore.Layout{Spread: true}
+var spreadLayout = keystore.Layout{Spread: true}
 
 // newPlan returns the plan for a request. Unless write is set, its commands may only read.
 func newPlan(l txn.Layout, req *proto.RedisRequest, write bool) plan {
 	p := plan{layout: l, shares: map[txn.Range]*share{}}
-	refusal := tooLarge
+	refusal := tooLargeError
 	if len(req.Commands) <= maxRequestBytes {
-		refusal = p.addAll(req, write)
+		refusal = p.addCommands(req, write)
 	}
 	if refusal != "" {
 		p = plan{layout: l, shares: map[txn.Range]*share{}, refusal: refusal}
@@ -53,8 +53,8 @@ func newPlan(l txn.Layout, req *proto.RedisRequest, write bool) plan {
 	return p
 }
 
-// addAll skips the commands that the evaluation will refuse.
-func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
+// addCommands skips the commands that the evaluation will refuse.
+func (p *plan) addCommands(req *proto.RedisRequest, write bool) (refusal string) {
 	p.lock(req.HashKey, false)
 	parser, scriptWrites := resp.Parser{MaxBytes: len(req.Commands)}, false
 	for rest := req.Commands; len(rest) > 0 && p.refusal == ""; {
@@ -64,11 +64,11 @@ func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
 		}
 		rest = rest[n:]
 		if len(parser.Words) > 0 {
-			scriptWrites = p.add(parser.Words, write) || scriptWrites
+			scriptWrites = p.addCommand(parser.Words, write) || scriptWrites
 		}
 	}
 	tags := 0
-	for _, s := range p.order {
+	for _, s := range p.shareList {
 		s.locks = txn.Distinct(s.locks)
 		for i := range s.locks { // a script may write any key of the request
 			s.locks[i].Write = s.locks[i].Write || scriptWrites
@@ -79,22 +79,22 @@ func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
 		}
 	}
 	if tags > maxTags {
-		return tooLarge
+		return tooLargeError
 	}
 	return p.refusal
 }
 
-// add locks the keys of a command, and has it rehearsed.
-func (p *plan) add(words [][]byte, write bool) (isWritingScript bool) {
+// addCommand locks the keys of a command, and has it rehearsed.
+func (p *plan) addCommand(words [][]byte, write bool) (isWritingScript bool) {
 	if isWatch(words) && len(words[1]) <= engine.MaxHashKeyLen {
-		p.lockKey(words[1], false).rehearse(words...)
+		p.lockKey(words[1], false).addRehearsal(words...)
 		return false
 	}
 	cmd := redis.Find(words[0])
 	if redis.Authorize(cmd, words, redis.Context{ReadOnly: !write, Layout: true}) != "" {
 		return false
 	}
-	at, problem := cmd.Place(spread, words)
+	at, problem := cmd.Place(spreadLayout, words)
 	writes, script := cmd.Writes(words), cmd.Group == redis.ScriptGroup
 	p.readsStrings = p.readsStrings || !ignoresStrings(cmd, words)
 	switch {
@@ -105,7 +105,7 @@ func (p *plan) add(words [][]byte, write bool) (isWritingScript bool) {
 	case at.Spread && cmd.Split != redis.Whole && cmd.Split != redis.FirstHit:
 		p.addByKey(cmd, words, writes)
 	case at.Spread || script || cmd.Name == redis.ScriptStore:
-		cmd.EachUsedKey(words, func(key []byte) { p.lockKey(key, writes).rehearse(key) })
+		cmd.EachUsedKey(words, func(key []byte) { p.lockKey(key, writes).addRehearsal(key) })
 	default:
 		p.words = append(p.words[:0], words...)
 		for i, word := range words {
@@ -113,7 +113,7 @@ func (p *plan) add(words [][]byte, write bool) (isWritingScript bool) {
 				p.words[i] = nil
 			}
 		}
-		p.lockKey(at.First, writes).rehearse(p.words...)
+		p.lockKey(at.First, writes).addRehearsal(p.words...)
 	}
 	return script && writes
 }
@@ -133,7 +133,7 @@ func (p *plan) addByKey(cmd *redis.Command, words [][]byte, writes bool) {
 	p.words = append(p.words[:0], words[0], nil, nil)[:1+cmd.Keys.Step]
 	for i := 1; i < len(words); i += cmd.Keys.Step {
 		p.words[1] = words[i]
-		p.lockKey(words[i], writes).rehearse(p.words...)
+		p.lockKey(words[i], writes).addRehearsal(p.words...)
 	}
 }
 
@@ -147,22 +147,22 @@ func (p *plan) lock(hashKey []byte, write bool) *share {
 	r := p.layout.RangeOf(hash)
 	s := p.shares[r]
 	if s == nil {
-		s = &share{of: r, locks: make([]txn.Lock, 0, 8)}
-		p.shares[r], p.order = s, append(p.order, s)
+		s = &share{hashRange: r, locks: make([]txn.Lock, 0, 8)}
+		p.shares[r], p.shareList = s, append(p.shareList, s)
 	}
 	s.locks = append(s.locks, txn.Lock{Hash: hash, Write: write})
 	return s
 }
 
-func (s *share) rehearse(words ...[]byte) {
+func (s *share) addRehearsal(words ...[]byte) {
 	if s.rehearsal == nil {
-		s.rehearsal = append(make([]byte, 0, 256), mark, kindRehearse)
+		s.rehearsal = append(make([]byte, 0, 256), payloadMarker, kindRehearse)
 	}
 	s.rehearsal = resp.AppendCommand(s.rehearsal, words...)
 }
 
-// owner returns the share that has locked a hash key, or nil.
-func (p *plan) owner(hashKey []byte, write bool) *share {
+// lockingShare returns the share that has locked a hash key, or nil.
+func (p *plan) lockingShare(hashKey []byte, write bool) *share {
 	hash := proto.KeyHash(hashKey)
 	s := p.shares[p.layout.RangeOf(hash)]
 	if s == nil {
@@ -175,9 +175,9 @@ func (p *plan) owner(hashKey []byte, write bool) *share {
 }
 
 func (p *plan) parts() []txn.Part {
-	parts := make([]txn.Part, len(p.order))
-	for i, s := range p.order {
-		parts[i] = txn.Part{Range: s.of, Locks: s.locks, Reads: s.rehearsal}
+	parts := make([]txn.Part, len(p.shareList))
+	for i, s := range p.shareList {
+		parts[i] = txn.Part{Range: s.hashRange, Locks: s.locks, Reads: s.rehearsal}
 	}
 	return parts
 }

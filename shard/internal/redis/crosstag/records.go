@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// maxRows and roundBytes bound the reply to a query. Its last record may exceed the latter.
-	maxRows    = 4096
-	roundBytes = 1 << 20
+	// maxRows and maxRoundBytes bound the reply to a query. Its last record may exceed the latter.
+	maxRows       = 4096
+	maxRoundBytes = 1 << 20
 )
 
 // errMalformed stops an evaluation that has received, or asked for, records that make no sense.
 const errMalformed keystore.LimitError = "a message of the transaction is malformed; it had no effect"
 
-// records is an engine.Reader over the records of locked keys that have been fetched so far. They
-// cannot change, so nothing is ever invalid. Like a compaction, a range omits tombstones and expired
-// records.
-type records struct {
+// recordCache is an engine.Reader over the records of locked keys that have been fetched so far.
+// They cannot change, so nothing is ever invalid. Like a compaction, a range omits tombstones and
+// expired records.
+type recordCache struct {
 	// fetch answers a query by calling load, or returns why it cannot.
 	fetch func(query) (engine.Outcome, error)
 
 	points map[string][]byte // nil: the record is absent
 	// The spans of each hash key are in order and disjoint.
-	spans, keySpans map[string][]*span
+	spans, keyOnlySpans map[string][]*span
 }
 
 // span is all records of a range.
@@ -41,13 +41,13 @@ type span struct {
 
 type row struct{ key, value []byte }
 
-// from returns the index of the first row at or after a key.
-func (s *span) from(key []byte) int {
+// indexFrom returns the index of the first row at or after a key.
+func (s *span) indexFrom(key []byte) int {
 	return sort.Search(len(s.rows), func(i int) bool { return bytes.Compare(s.rows[i].key, key) >= 0 })
 }
 
-// view returns bytes that never change as a string, without a copy.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// unsafeString returns bytes that never change as a string, without a copy.
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 func hashKeyOf(raw []byte) []byte {
 	hash, _, _ := engine.SplitKey(raw)
@@ -55,7 +55,7 @@ func hashKeyOf(raw []byte) []byte {
 }
 
 // load adds entries, which must stay unchanged. It returns false if they are malformed.
-func (r *records) load(entries []byte) bool {
+func (r *recordCache) load(entries []byte) bool {
 	d := varint.Decoder{Rest: entries}
 	for d.More() {
 		switch kind := d.Uint(); kind {
@@ -68,7 +68,7 @@ func (r *records) load(entries []byte) bool {
 			if kind == entryPresent {
 				value = d.Bytes()
 			}
-			r.points[view(key)] = value
+			r.points[unsafeString(key)] = value
 		case entrySpan:
 			r.loadSpan(&d)
 		default:
@@ -78,10 +78,10 @@ func (r *records) load(entries []byte) bool {
 	return !d.Failed
 }
 
-func (r *records) loadSpan(d *varint.Decoder) {
+func (r *recordCache) loadSpan(d *varint.Decoder) {
 	set := &r.spans
 	if d.Uint() != 0 {
-		set = &r.keySpans
+		set = &r.keyOnlySpans
 	}
 	s := span{lower: d.Bytes(), upper: d.Bytes()}
 	s.rows = make([]row, d.UpTo(len(d.Rest)))
@@ -91,7 +91,7 @@ func (r *records) loadSpan(d *varint.Decoder) {
 	if *set == nil {
 		*set = map[string][]*span{}
 	}
-	hash := view(hashKeyOf(s.lower))
+	hash := unsafeString(hashKeyOf(s.lower))
 	if !d.Failed {
 		(*set)[hash] = fillGaps((*set)[hash], s)
 	}
@@ -99,13 +99,13 @@ func (r *records) loadSpan(d *varint.Decoder) {
 
 // fillGaps adds the parts of a span that a list does not cover.
 func fillGaps(list []*span, s span) []*span {
-	for i := endingAfter(list, s.lower); bytes.Compare(s.lower, s.upper) < 0; i++ {
+	for i := firstEndingAfter(list, s.lower); bytes.Compare(s.lower, s.upper) < 0; i++ {
 		end, next := s.upper, s.upper
 		if i < len(list) && bytes.Compare(list[i].lower, s.upper) < 0 {
 			end, next = list[i].lower, list[i].upper
 		}
 		if bytes.Compare(s.lower, end) < 0 {
-			list = slices.Insert(list, i, &span{s.lower, end, s.rows[s.from(s.lower):s.from(end)]})
+			list = slices.Insert(list, i, &span{s.lower, end, s.rows[s.indexFrom(s.lower):s.indexFrom(end)]})
 			i++
 		}
 		s.lower = next
@@ -113,15 +113,15 @@ func fillGaps(list []*span, s span) []*span {
 	return list
 }
 
-// endingAfter returns the index of the first span whose end is after a key.
-func endingAfter(list []*span, key []byte) int {
+// firstEndingAfter returns the index of the first span whose end is after a key.
+func firstEndingAfter(list []*span, key []byte) int {
 	return sort.Search(len(list), func(i int) bool { return bytes.Compare(list[i].upper, key) > 0 })
 }
 
 // spanAt returns the span of a list with which a query begins, or nil.
 func spanAt(list []*span, q *query) *span {
 	if !q.reverse {
-		if i := endingAfter(list, q.lower); i < len(list) && bytes.Compare(list[i].lower, q.lower) <= 0 {
+		if i := firstEndingAfter(list, q.lower); i < len(list) && bytes.Compare(list[i].lower, q.lower) <= 0 {
 			return list[i]
 		}
 		return nil
@@ -133,32 +133,32 @@ func spanAt(list []*span, q *query) *span {
 	return nil
 }
 
-// covering returns the span with which a query under a hash key begins, or nil.
-func (r *records) covering(hash []byte, q *query) *span {
+// coveringSpan returns the span with which a query under a hash key begins, or nil.
+func (r *recordCache) coveringSpan(hash []byte, q *query) *span {
 	s := spanAt(r.spans[string(hash)], q)
 	if s == nil && q.keysOnly {
-		return spanAt(r.keySpans[string(hash)], q)
+		return spanAt(r.keyOnlySpans[string(hash)], q)
 	}
 	return s
 }
 
 // get returns the value of a record, or nil if that is absent.
-func (r *records) get(key []byte) (value []byte, known bool) {
+func (r *recordCache) get(key []byte) (value []byte, known bool) {
 	if value, known = r.points[string(key)]; known || r.spans == nil {
 		return value, known
 	}
-	s := r.covering(hashKeyOf(key), &query{lower: key})
+	s := r.coveringSpan(hashKeyOf(key), &query{lower: key})
 	if s == nil {
 		return nil, false
 	}
-	if i := s.from(key); i < len(s.rows) && bytes.Equal(s.rows[i].key, key) {
+	if i := s.indexFrom(key); i < len(s.rows) && bytes.Equal(s.rows[i].key, key) {
 		return s.rows[i].value, true
 	}
 	return nil, true
 }
 
 // MultiGet implements engine.Reader.
-func (r *records) MultiGet(b *engine.GetBatch, _ engine.Tier) {
+func (r *recordCache) MultiGet(b *engine.GetBatch, _ engine.Tier) {
 	for i := range b.Len() {
 		value, known := r.get(b.Key(i))
 		if !known {
@@ -180,24 +180,24 @@ func (r *records) MultiGet(b *engine.GetBatch, _ engine.Tier) {
 }
 
 // NewIterator implements engine.Reader for a range under one hash key. It keeps the bounds.
-func (r *records) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
-	return &iterator{records: r, hash: hashKeyOf(o.Lower), rest: query{lower: o.Lower, upper: o.Upper, reverse: o.Reverse}}, nil
+func (r *recordCache) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
+	return &iterator{recordCache: r, hashKey: hashKeyOf(o.Lower), remaining: query{lower: o.Lower, upper: o.Upper, reverse: o.Reverse}}, nil
 }
 
 type iterator struct {
-	*records
-	hash []byte
-	rest query
+	*recordCache
+	hashKey   []byte
+	remaining query
 }
 
 func (it *iterator) Close() {}
 
 // Next fetches only if it has no row yet, because its caller may need no more.
 func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, _ engine.Outcome, _ error) {
-	q := &it.rest
-	q.keysOnly, q.rows, q.bytes = l.KeysOnly, min(cmp.Or(l.MaxRows, maxRows), maxRows), min(cmp.Or(l.MaxBytes, roundBytes), roundBytes)
+	q := &it.remaining
+	q.keysOnly, q.rowLimit, q.byteLimit = l.KeysOnly, min(cmp.Or(l.MaxRows, maxRows), maxRows), min(cmp.Or(l.MaxBytes, maxRoundBytes), maxRoundBytes)
 	for rows.Reset(); bytes.Compare(q.lower, q.upper) < 0; {
-		s := it.covering(it.hash, q)
+		s := it.coveringSpan(it.hashKey, q)
 		if s == nil && rows.Len() > 0 {
 			return true, engine.Found, nil
 		}
@@ -205,27 +205,27 @@ func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, _ e
 			if outcome, err := it.fetch(*q); outcome != engine.Found {
 				return false, outcome, err
 			}
-			if s = it.covering(it.hash, q); s == nil {
+			if s = it.coveringSpan(it.hashKey, q); s == nil {
 				return false, engine.Failed, errMalformed
 			}
 		}
-		if !it.pass(s, rows) {
+		if !it.appendSpanRows(s, rows) {
 			return true, engine.Found, nil
 		}
 	}
 	return false, engine.Found, nil
 }
 
-// pass moves through a span, and reports whether the limits have allowed all of its rows.
-func (it *iterator) pass(s *span, rows *engine.Rows) bool {
-	q := &it.rest
-	list := s.rows[s.from(q.lower):s.from(q.upper)]
+// appendSpanRows moves through a span, and reports whether the limits have allowed all of its rows.
+func (it *iterator) appendSpanRows(s *span, rows *engine.Rows) bool {
+	q := &it.remaining
+	list := s.rows[s.indexFrom(q.lower):s.indexFrom(q.upper)]
 	for i := range list {
 		if q.reverse {
 			i = len(list) - 1 - i
 		}
 		next := list[i]
-		if rows.Len() >= q.rows || rows.Bytes() >= q.bytes {
+		if rows.Len() >= q.rowLimit || rows.Bytes() >= q.byteLimit {
 			if q.reverse {
 				q.upper = successor(next.key)
 			} else {

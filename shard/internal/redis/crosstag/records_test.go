@@ -32,7 +32,7 @@ func (f *flight) Look(key []byte) (engine.Outcome, []byte, bool) {
 func rawKey(n int) []byte { return engine.AppendKey(nil, []byte("k"), fmt.Appendf(nil, "%03d", n)) }
 
 // randomSource returns a source with stored records and writes in flight, and their sum.
-func randomSource(t *testing.T, random *rand.Rand) (*source, map[string][]byte) {
+func randomSource(t *testing.T, random *rand.Rand) (*recordSource, map[string][]byte) {
 	store, f, sum := mem.New(mem.Options{}), &flight{values: map[string][]byte{}}, map[string][]byte{}
 	var b engine.BatchBuilder
 	stored := func(text string) []byte { return append(engine.AppendValueHeader(nil, 0, 2), text...) }
@@ -55,7 +55,7 @@ func randomSource(t *testing.T, random *rand.Rand) (*source, map[string][]byte) 
 	if err := store.Apply(1, b.Bytes()); err != nil {
 		t.Fatal(err)
 	}
-	s := &source{store: store, flight: f, tier: engine.TierAll}
+	s := &recordSource{store: store, flight: f, tier: engine.TierAll}
 	s.cache.fetch = s.fetchForRehearsal
 	return s, sum
 }
@@ -91,7 +91,7 @@ func TestRecordsEqualTheStoreWithItsWritesInFlight(t *testing.T) {
 }
 
 // readSome reads a range in small slices, and may stop early.
-func readSome(t *testing.T, r *records, q query, random *rand.Rand) (got []string, complete bool) {
+func readSome(t *testing.T, r *recordCache, q query, random *rand.Rand) (got []string, complete bool) {
 	it, _ := r.NewIterator(engine.IterOptions{Lower: q.lower, Upper: q.upper, Reverse: q.reverse})
 	defer it.Close()
 	for random.IntN(6) > 0 {

@@ -30,15 +30,15 @@ type rig struct {
 	watches watch.Table
 	layout  txn.Layout
 
-	clock      int64
-	roundTime  time.Duration
-	memory     int // 0: no limit
-	workers    *fairshare.Workers
-	account    *fairshare.Account
-	timers     []func()
-	dropped    uint32 // engine.Upkeep.DroppedExpiry
-	tracker    proto.Tracker
-	afterRound func(*Transaction) (goOn bool)
+	clock         int64
+	roundTime     time.Duration
+	memoryLimit   int // 0: no limit
+	workers       *fairshare.Workers
+	account       *fairshare.Account
+	timers        []func()
+	droppedExpiry uint32 // engine.Upkeep.DroppedExpiry
+	tracker       proto.Tracker
+	afterRound    func(*Transaction) (goOn bool)
 
 	// These describe the latest transaction.
 	rounds  int
@@ -60,7 +60,7 @@ func newRig(t testing.TB) *rig {
 		r.envs[i].RedisSpread, r.envs[i].GPID.Part = true, int32(i)
 		r.envs[i].Watches = r.watches.NewSet(uint64(i+1), func(watch.Key) bool { return false })
 	}
-	txn.OpenEmpty(idleHost{}, new(txn.Stats), txn.Range{Count: partitions}, 1).Begin(layoutTaker{layout: &r.layout}, txn.Options{})
+	txn.OpenEmpty(idleHost{}, new(txn.Stats), txn.Range{Count: partitions}, 1).Begin(layoutRecorder{layout: &r.layout}, txn.Options{})
 	return r
 }
 
@@ -69,16 +69,16 @@ type idleHost struct{ txn.Host }
 func (idleHost) Now() int64                  { return 0 }
 func (idleHost) After(time.Duration, func()) {}
 
-type layoutTaker struct {
+type layoutRecorder struct {
 	txn.Transaction
 	layout *txn.Layout
 }
 
-func (l layoutTaker) Divide(layout txn.Layout, _ func([]txn.Part)) { *l.layout = layout }
+func (l layoutRecorder) Divide(layout txn.Layout, _ func([]txn.Part)) { *l.layout = layout }
 
 func (r *rig) FreshEnv() *rrdb.Env    { return &r.envs[0] }
 func (r *rig) Now() int64             { return r.clock }
-func (r *rig) Reserve(bytes int) bool { return r.memory == 0 || bytes <= r.memory }
+func (r *rig) Reserve(bytes int) bool { return r.memoryLimit == 0 || bytes <= r.memoryLimit }
 
 func (r *rig) After(_ time.Duration, fn func()) { r.timers = append(r.timers, fn) }
 
@@ -162,7 +162,7 @@ func (r *rig) read(parts []txn.Part) {
 		if w.Err != nil || !w.Idle() {
 			r.t.Fatalf("a read has failed or written: %v", w.Err)
 		}
-		NoteCompaction(part.More, part.Result, r.dropped)
+		NoteCompaction(part.More, part.Result, r.droppedExpiry)
 		part.More = nil
 		r.track(part.Range.Index, access)
 	}

@@ -24,17 +24,17 @@ const (
 	// MaxReadBytes bounds the records that it reads. It has room for the largest reply.
 	MaxReadBytes = 96 << 20
 	maxTags      = 200_000
-	// manyRounds is the number of round trips from which a slow request, and not a busy server, is
-	// taken for the cause of a long evaluation.
-	manyRounds = 64
+	// slowRequestRounds is the number of round trips from which a slow request, and not a busy
+	// server, is taken for the cause of a long evaluation.
+	slowRequestRounds = 64
 )
 
 const (
-	remedy   = "; it had no effect. Give its keys one hash tag, or use a table with redis.layout=single"
-	tooLarge = "ERR a request across hash tags may have 32 MiB and 200000 tags, read 96 MiB and write 32 MiB, " +
-		"within limits.max_frame and half of limits.max_outbound for each partition" + remedy
-	tooSlow = "ERR the request has read from other partitions for more than 3 seconds and was stopped" + remedy
-	skewed  = "ERR the clock of a server is too far ahead for a request across hash tags in an archived table; it had no effect"
+	errorAdvice   = "; it had no effect. Give its keys one hash tag, or use a table with redis.layout=single"
+	tooLargeError = "ERR a request across hash tags may have 32 MiB and 200000 tags, read 96 MiB and write 32 MiB, " +
+		"within limits.max_frame and half of limits.max_outbound for each partition" + errorAdvice
+	tooSlowError   = "ERR the request has read from other partitions for more than 3 seconds and was stopped" + errorAdvice
+	clockSkewError = "ERR the clock of a server is too far ahead for a request across hash tags in an archived table; it had no effect"
 )
 
 // maxLoopBytes is the size of a request and its records up to which they are handled on the loop.
@@ -84,32 +84,32 @@ type Result struct {
 func (t *Transaction) Bytes() int { return 4*len(t.Request.Commands) + len(t.Request.Answers) + 16<<10 }
 
 // attempt is the state of one run of the protocol. While its evaluation runs off the loop, the loop
-// uses only running and worker.
+// uses only runsOffLoop and worker.
 type attempt struct {
 	evaluation
-	running, concluded bool
-	worker             *fairshare.Job // nil unless it has or awaits one
+	runsOffLoop, isComplete bool
+	worker                  *fairshare.Job // nil unless it has or awaits one
 
-	began        int64
-	rounds       int
-	fetched      int // bytes
-	now          int64
-	modified     bool
-	tracksExpiry bool
-	compacted    bool
+	beganAt           int64
+	rounds            int
+	fetchedBytes      int // bytes
+	participantMillis int64
+	watchBroken       bool
+	tracksExpiry      bool
+	sawCompaction     bool
 }
 
 // Cancel ends the present attempt.
 func (t *Transaction) Cancel() {
 	if a := t.attempt; a != nil {
 		t.attempt = nil
-		t.abandon(a)
+		t.releaseAttempt(a)
 	}
 }
 
-// abandon ends an evaluation that waits for records.
-func (t *Transaction) abandon(a *attempt) {
-	if a.running {
+// releaseAttempt ends an evaluation that waits for records.
+func (t *Transaction) releaseAttempt(a *attempt) {
+	if a.runsOffLoop {
 		return
 	}
 	t.releaseWorker(a)
@@ -127,15 +127,15 @@ func (t *Transaction) releaseWorker(a *attempt) {
 	}
 }
 
-// offLoop runs a part of an attempt, and continues unless that has ended meanwhile.
-func (t *Transaction) offLoop(a *attempt, work, then func()) {
-	a.running = true
+// runOffLoop runs a part of an attempt, and continues unless that has ended meanwhile.
+func (t *Transaction) runOffLoop(a *attempt, work, then func()) {
+	a.runsOffLoop = true
 	t.Host.Run(a.worker != nil, work, func() {
-		a.running = false
+		a.runsOffLoop = false
 		if t.attempt == a {
 			then()
 		} else {
-			t.abandon(a)
+			t.releaseAttempt(a)
 		}
 	})
 }
@@ -143,11 +143,11 @@ func (t *Transaction) offLoop(a *attempt, work, then func()) {
 // Divide implements txn.Transaction.
 func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	t.Cancel()
-	a := &attempt{evaluation: evaluation{request: &t.Request, write: t.Write, limited: t.Workers != nil}, began: t.Host.Now()}
+	a := &attempt{evaluation: evaluation{request: &t.Request, mayWrite: t.Write, hasWorkerLimit: t.Workers != nil}, beganAt: t.Host.Now()}
 	t.attempt, t.Result = a, Result{}
-	divide := func() { a.plan = newPlan(l, a.request, a.write) }
+	divide := func() { a.plan = newPlan(l, a.request, a.mayWrite) }
 	if len(t.Request.Commands) > maxLoopBytes {
-		t.offLoop(a, divide, func() { done(a.parts()) })
+		t.runOffLoop(a, divide, func() { done(a.parts()) })
 		return
 	}
 	divide()
@@ -157,14 +157,14 @@ func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 // Evaluate implements txn.Transaction.
 func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
 	a := t.attempt
-	if a.concluded { // the participants have been told the tracked reads
+	if a.isComplete { // the participants have been told the tracked reads
 		done()
 		return
 	}
 	a.rounds++
-	rehearsed := a.receive(parts)
+	rehearsed := a.receiveResults(parts)
 	if reply := t.earlyReply(a); reply != nil {
-		t.answer(reply)
+		t.replyWithoutEffect(reply)
 		done()
 		return
 	}
@@ -175,68 +175,69 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
 		done()
 		return
 	}
-	conclude := func() {
-		t.conclude(a, parts)
+	finishRound := func() {
+		t.finishRound(a, parts)
 		done()
 	}
 	if a.next == nil {
-		a.begin(t.Host.FreshEnv(), a.now, a.tracksExpiry)
+		a.begin(t.Host.FreshEnv(), a.participantMillis, a.tracksExpiry)
 		a.work.ReplyRoom = t.ReplyRoom
-		if len(t.Request.Commands)+a.fetched <= maxLoopBytes && a.runOnLoop() {
-			conclude()
+		if len(t.Request.Commands)+a.fetchedBytes <= maxLoopBytes && a.runOnLoop() {
+			finishRound()
 			return
 		}
 	}
-	t.compute(a, conclude)
+	t.continueOffLoop(a, finishRound)
 }
 
-// compute continues an evaluation off the loop, until it ends or has a question.
-func (t *Transaction) compute(a *attempt, conclude func()) {
+// continueOffLoop continues an evaluation off the loop, until it ends or has a question.
+func (t *Transaction) continueOffLoop(a *attempt, finishRound func()) {
 	if a.needsWorker && a.worker == nil {
 		a.worker = t.Workers.Request(t.Account, t.Host.Now())
 	}
 	if w := a.worker; w != nil && !w.Granted() {
-		w.Wake = func() { t.compute(a, conclude) }
-		t.Host.After(workerWait, func() {
+		w.Wake = func() { t.continueOffLoop(a, finishRound) }
+		t.Host.After(workerCheckInterval, func() {
 			if w.Wake != nil {
 				w.Wake = nil
-				a.setQuestion(a.order[0])
-				conclude()
+				a.setFetchRequest(a.shareList[0])
+				finishRound()
 			}
 		})
 		return
 	}
-	t.offLoop(a, a.resume, func() {
+	t.runOffLoop(a, a.resume, func() {
 		if a.needsWorker {
-			t.compute(a, conclude)
+			t.continueOffLoop(a, finishRound)
 			return
 		}
 		if a.stop == nil {
 			t.releaseWorker(a)
 		}
-		conclude()
+		finishRound()
 	})
 }
 
-// receive takes the results of a round, and reports whether all commands have been rehearsed.
-func (a *attempt) receive(parts []txn.Part) (rehearsed bool) {
+// receiveResults takes the results of a round, and reports whether all commands have been
+// rehearsed.
+func (a *attempt) receiveResults(parts []txn.Part) (rehearsed bool) {
 	rehearsed = true
 	for i := range parts {
 		s, result := a.shares[parts[i].Range], parts[i].Result
-		var h header
+		var h resultHeader
 		if len(result) >= headerLen {
-			h = headerOf(result)
-			a.arrived, a.fetched = append(a.arrived, result[headerLen:]), a.fetched+len(result)
-			a.now, a.modified, a.tracksExpiry = max(a.now, h.now), a.modified || h.modified, a.tracksExpiry || h.tracksExpiry
-			a.compacted = a.compacted || h.compacted
+			h = decodeHeader(result)
+			a.pendingEntries, a.fetchedBytes = append(a.pendingEntries, result[headerLen:]), a.fetchedBytes+len(result)
+			a.participantMillis, a.watchBroken, a.tracksExpiry = max(a.participantMillis, h.nowMillis), a.watchBroken || h.watchBroken, a.tracksExpiry || h.tracksExpiry
+			a.sawCompaction = a.sawCompaction || h.sawCompaction
 		}
-		switch left := len(s.rehearsal) - prefixLen - h.rehearsed; {
+		switch left := len(s.rehearsal) - prefixLen - h.rehearsedBytes; {
 		case left <= 0:
 			s.rehearsal = nil
-		case h.rehearsed == 0:
+		case h.rehearsedBytes == 0:
 			a.refusal = "ERR " + string(errMalformed)
 		default: // a message may still refer to the old payload
-			s.rehearsal, rehearsed = slices.Concat(s.rehearsal[:prefixLen], s.rehearsal[prefixLen+h.rehearsed:]), false
+			s.rehearsal, rehearsed = slices.Concat(s.rehearsal[:prefixLen], s.rehearsal[prefixLen+h.rehearsedBytes:]), false
 		}
 	}
 	return rehearsed
@@ -248,56 +249,56 @@ func (t *Transaction) earlyReply(a *attempt) []byte {
 	switch {
 	case a.refusal != "":
 		w.Error(a.refusal)
-	case a.modified && t.Request.Together && !plantedbug.Is(txn.IgnoreBrokenWatch):
+	case a.watchBroken && t.Request.Together && !plantedbug.Is(txn.IgnoreBrokenWatch):
 		w.NullArray()
-	case a.fetched > MaxReadBytes:
-		w.Error(tooLarge)
-	case a.rounds > manyRounds && time.Duration(t.Host.Now()-a.began) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script):
-		w.Error(tooSlow)
-	case !t.Host.Reserve(t.Bytes() + 2*a.fetched):
+	case a.fetchedBytes > MaxReadBytes:
+		w.Error(tooLargeError)
+	case a.rounds > slowRequestRounds && time.Duration(t.Host.Now()-a.beganAt) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script):
+		w.Error(tooSlowError)
+	case !t.Host.Reserve(t.Bytes() + 2*a.fetchedBytes):
 		w.Error(redis.NoMemory)
 	}
 	return w.B
 }
 
-// answer gives the transaction a reply and no effect.
-func (t *Transaction) answer(reply []byte) {
+// replyWithoutEffect gives the transaction a reply and no effect.
+func (t *Transaction) replyWithoutEffect(reply []byte) {
 	t.Cancel()
 	t.Result = Result{Reply: reply}
 }
 
 func errorReply(text string) []byte { return []byte("-" + text + "\r\n") }
 
-// conclude passes on the question of a paused evaluation, or the results of a complete one.
-func (t *Transaction) conclude(a *attempt, parts []txn.Part) {
+// finishRound passes on the question of a paused evaluation, or the results of a complete one.
+func (t *Transaction) finishRound(a *attempt, parts []txn.Part) {
 	if a.stop != nil {
 		for i := range parts {
-			if parts[i].Range == a.asked.of {
-				parts[i].More = a.question
+			if parts[i].Range == a.fetchShare.hashRange {
+				parts[i].More = a.fetchPayload
 			}
 		}
 		return
 	}
-	if until := a.result.LiveUntil; a.compacted && until != 0 && until <= t.Host.FreshEnv().Now() {
+	if until := a.result.LiveUntil; a.sawCompaction && until != 0 && until <= t.Host.FreshEnv().Now() {
 		parts[0].Stale = true // it may have seen a part of a key
 		return
 	}
-	if !t.Host.Reserve(t.Bytes() + len(a.result.Reply) + a.written) {
-		t.answer(errorReply(redis.NoMemory))
+	if !t.Host.Reserve(t.Bytes() + len(a.result.Reply) + a.writeBytes) {
+		t.replyWithoutEffect(errorReply(redis.NoMemory))
 		return
 	}
-	t.Result, a.concluded = a.result, true
+	t.Result, a.isComplete = a.result, true
 	for i := range parts {
 		s := a.shares[parts[i].Range]
-		parts[i].Writes, parts[i].More = s.writes, s.tracked
+		parts[i].Writes, parts[i].More = s.writes, s.trackPayload
 	}
 }
 
 // Reject implements txn.Transaction.
 func (t *Transaction) Reject(r *txn.Response) {
 	if r.Status == txn.Skewed {
-		t.answer(errorReply(skewed))
+		t.replyWithoutEffect(errorReply(clockSkewError))
 	} else {
-		t.answer(errorReply(tooLarge))
+		t.replyWithoutEffect(errorReply(tooLargeError))
 	}
 }

@@ -79,13 +79,13 @@ func TestRepliesAndEventsEqualThoseOfOnePartition(t *testing.T) {
 	}
 }
 
-func TestRoundTrips(t *testing.T) {
+func TestCommandsNeedFewRoundTrips(t *testing.T) {
 	r := newRig(t)
 	r.do("SET s v PX 5000", "HSET h f v", "RPUSH l 1 2 3", "ZADD z 1 a", "SADD few"+numbered("%d0", 1000), "SADD many"+numbered("%d", 10_000))
 	for _, c := range []struct {
-		commands []byte
-		together bool
-		most     int
+		commands  []byte
+		together  bool
+		maxRounds int
 	}{
 		{encode("MGET s h absent" + numbered("k%d", 100)), false, 1},
 		{encode("MSET" + numbered("k%d v", 1000)), false, 1},
@@ -97,8 +97,8 @@ func TestRoundTrips(t *testing.T) {
 		{encode("SINTERCARD 2 few many"), false, 60}, // a thousand lookups
 		{encode("RENAME many other"), false, 20},
 	} {
-		if reply := r.run(c.commands, c.together); reply[0] == '-' || r.rounds > c.most {
-			t.Errorf("%.80q: reply %.40q after %d round trips, want at most %d", c.commands, reply, r.rounds, c.most)
+		if reply := r.run(c.commands, c.together); reply[0] == '-' || r.rounds > c.maxRounds {
+			t.Errorf("%.80q: reply %.40q after %d round trips, want at most %d", c.commands, reply, r.rounds, c.maxRounds)
 		}
 	}
 }
@@ -115,11 +115,11 @@ func TestRehearsalContinuesAfterAFullResult(t *testing.T) {
 func TestValuesStayWithTheirOwnersUnlessTheyAreNeeded(t *testing.T) {
 	r, value := newRig(t), strings.Repeat("v", 50_000)
 	r.do("MSET a "+value+" b "+value+" {a}1 "+value, "SET c "+value)
-	r.memory = 60_000
+	r.memoryLimit = 60_000
 	if got := r.do("EXISTS a b {a}1", "DEL a {a}1", "SET b 1 NX"); got != "*3\r\n:3\r\n:2\r\n$-1\r\n" {
 		t.Errorf("got %.100q", got)
 	}
-	r.memory = 0
+	r.memoryLimit = 0
 	if got := r.do("DEL b", "SET c 1 GET"); !strings.HasSuffix(got, value+"\r\n") {
 		t.Errorf("got %.100q", got)
 	}
@@ -168,7 +168,7 @@ func TestRefusalsHaveNoEffect(t *testing.T) {
 		},
 		{"memory", redis.NoMemory, after(encode("GET s")), func(r *rig) {
 			r.do("SET s " + strings.Repeat("v", 50_000))
-			r.memory = 60_000
+			r.memoryLimit = 60_000
 		}},
 		{"time", "3 seconds", after(script("for i = 1, 200 do redis.call('get', '{a}' .. i) end", "a")), func(r *rig) {
 			r.direct("SET a 1")
@@ -255,7 +255,7 @@ func TestEvaluationIsStaleIfACompactionMayHaveDroppedItsRecords(t *testing.T) {
 					r.envs[i].NowEpoch += tc.passed
 				}
 				if tc.compact {
-					r.dropped = r.envs[0].NowEpoch
+					r.droppedExpiry = r.envs[0].NowEpoch
 				}
 			}
 			return true
@@ -305,18 +305,18 @@ func TestClientCachesAreTrackedByTheOwners(t *testing.T) {
 func TestMalformedPayloadsAreHarmless(t *testing.T) {
 	random, r := rand.New(rand.NewPCG(1, 2)), newRig(t)
 	r.do("HSET h f v")
-	fetch := (&query{lower: keystore.AppendStringKey(nil, []byte("h"), []byte("h")), upper: []byte{0xff}, rows: 5}).append([]byte{mark, kindFetch, 1})
-	for _, valid := range [][]byte{append([]byte{mark, kindRehearse}, encode("HGETALL h", "h")...), fetch, {mark, kindTrack, 1, 1, 1, 0, 1, 'h', 0, 0}} {
+	fetch := (&query{lower: keystore.AppendStringKey(nil, []byte("h"), []byte("h")), upper: []byte{0xff}, rowLimit: 5}).append([]byte{payloadMarker, kindFetch, 1})
+	for _, valid := range [][]byte{append([]byte{payloadMarker, kindRehearse}, encode("HGETALL h", "h")...), fetch, {payloadMarker, kindTrack, 1, 1, 1, 0, 1, 'h', 0, 0}} {
 		for range 500 {
 			payload := slices.Clone(valid)[:1+random.IntN(len(valid))]
 			payload[random.IntN(len(payload))] = byte(random.Uint32())
 			w := r.work(partitionOf("h"))
 			result, _ := Read(w, payload)
-			if w.Err != nil || !w.Idle() || !new(records).load(result[headerLen:]) {
+			if w.Err != nil || !w.Idle() || !new(recordCache).load(result[headerLen:]) {
 				t.Fatalf("%q: error %v, result %q", payload, w.Err, result)
 			}
 			result[random.IntN(len(result))] = byte(random.Uint32())
-			new(records).load(result[headerLen:])
+			new(recordCache).load(result[headerLen:])
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"pegasus/netcore/varint"
 )
 
-// Every payload begins with mark, which no native operation does. Numbers are unsigned varints, and
-// byte strings have their length first.
+// Every payload begins with payloadMarker (mark below), which no native operation does. Numbers are
+// unsigned varints, and byte strings have their length first.
 //
 //	rehearse  mark 'R' commands, where a command of one word names a key to preview
 //	outline   mark 'O' commands, likewise, but strings are returned as if they were empty
@@ -25,7 +25,7 @@ import (
 //	header    flags, u64 Unix milliseconds, u32 bytes of the commands that were rehearsed
 //	entry     'p' key value | 'a' key | 's' keysOnly lower upper count (key value)...
 const (
-	mark = 0xff
+	payloadMarker = 0xff
 
 	kindRehearse = 'R'
 	kindOutline  = 'O'
@@ -41,7 +41,7 @@ const (
 )
 
 // Owns reports whether a payload of a step is one of this package.
-func Owns(payload []byte) bool { return len(payload) > 0 && payload[0] == mark }
+func Owns(payload []byte) bool { return len(payload) > 0 && payload[0] == payloadMarker }
 
 // Effects returns the effects in the payload of a Prepare or Decide.
 func Effects(payload []byte) []byte { return payload[1:] }
@@ -56,23 +56,23 @@ func AccessOf(effects []byte) *redis.Access {
 	return decodeAccess(&d)
 }
 
-// header is the part of a result that describes its primary.
-type header struct {
-	modified     bool // a watched key has changed
-	tracksExpiry bool
-	compacted    bool  // see NoteCompaction
-	now          int64 // 0 if the time is not confirmed
-	rehearsed    int
+// resultHeader is the part of a result that describes its primary.
+type resultHeader struct {
+	watchBroken    bool // a watched key has changed
+	tracksExpiry   bool
+	sawCompaction  bool  // see NoteCompaction
+	nowMillis      int64 // 0 if the time is not confirmed
+	rehearsedBytes int
 }
 
-func (h *header) put(b []byte) {
-	b[0] = bit(h.modified) | bit(h.tracksExpiry)<<1 | bit(h.compacted)<<2
-	binary.BigEndian.PutUint64(b[1:], uint64(h.now))
-	binary.BigEndian.PutUint32(b[9:], uint32(h.rehearsed))
+func (h *resultHeader) encode(b []byte) {
+	b[0] = boolByte(h.watchBroken) | boolByte(h.tracksExpiry)<<1 | boolByte(h.sawCompaction)<<2
+	binary.BigEndian.PutUint64(b[1:], uint64(h.nowMillis))
+	binary.BigEndian.PutUint32(b[9:], uint32(h.rehearsedBytes))
 }
 
-func headerOf(b []byte) header {
-	return header{b[0]&1 != 0, b[0]&2 != 0, b[0]&4 != 0, int64(binary.BigEndian.Uint64(b[1:])), int(binary.BigEndian.Uint32(b[9:]))}
+func decodeHeader(b []byte) resultHeader {
+	return resultHeader{b[0]&1 != 0, b[0]&2 != 0, b[0]&4 != 0, int64(binary.BigEndian.Uint64(b[1:])), int(binary.BigEndian.Uint32(b[9:]))}
 }
 
 // NoteCompaction completes the result of a Read step, given the store's DroppedExpiry after it. An
@@ -81,25 +81,25 @@ func headerOf(b []byte) header {
 func NoteCompaction(payload, result []byte, dropped uint32) {
 	d := varint.Decoder{Rest: payload[1:]}
 	if d.Uint() == kindFetch && uint64(dropped) > d.Uint() && len(result) >= headerLen {
-		h := headerOf(result)
-		h.compacted = true
-		h.put(result)
+		h := decodeHeader(result)
+		h.sawCompaction = true
+		h.encode(result)
 	}
 }
 
-// query asks for the record at lower if rows is 0, and otherwise for a first part of a range.
+// query asks for the record at lower if rowLimit is 0, and otherwise for a first part of a range.
 type query struct {
-	lower, upper      []byte
-	reverse, keysOnly bool
-	rows, bytes       int
+	lower, upper        []byte
+	reverse, keysOnly   bool
+	rowLimit, byteLimit int
 }
 
 func (q *query) append(dst []byte) []byte {
-	dst = varint.AppendBytes(varint.AppendBytes(append(dst, bit(q.reverse)|bit(q.keysOnly)<<1), q.lower), q.upper)
-	return varint.Append(dst, uint64(q.rows), uint64(q.bytes))
+	dst = varint.AppendBytes(varint.AppendBytes(append(dst, boolByte(q.reverse)|boolByte(q.keysOnly)<<1), q.lower), q.upper)
+	return varint.Append(dst, uint64(q.rowLimit), uint64(q.byteLimit))
 }
 
-func bit(set bool) byte {
+func boolByte(set bool) byte {
 	if set {
 		return 1
 	}
@@ -108,17 +108,17 @@ func bit(set bool) byte {
 
 // appendAccess appends an access without its reads, which appendRead adds.
 func appendAccess(dst []byte, a *redis.Access) []byte {
-	return append(varint.Append(dst, uint64(a.By.Subscription), uint64(a.By.Client)), bit(a.By.Reads), bit(a.TooMany))
+	return append(varint.Append(dst, uint64(a.By.Subscription), uint64(a.By.Client)), boolByte(a.By.Reads), boolByte(a.TooMany))
 }
 
 func appendRead(dst []byte, r *redis.KeyRead) []byte {
-	return append(varint.Append(varint.AppendBytes(dst, r.Name), uint64(r.Deadline)), bit(r.Overwritten))
+	return append(varint.Append(varint.AppendBytes(dst, r.Name), uint64(r.Deadline)), boolByte(r.Overwritten))
 }
 
 func decodeQuery(d *varint.Decoder) query {
 	flags := d.Uint()
 	return query{
-		reverse: flags&1 != 0, keysOnly: flags&2 != 0, lower: d.Bytes(), upper: d.Bytes(), rows: d.UpTo(maxRows), bytes: d.UpTo(roundBytes),
+		reverse: flags&1 != 0, keysOnly: flags&2 != 0, lower: d.Bytes(), upper: d.Bytes(), rowLimit: d.UpTo(maxRows), byteLimit: d.UpTo(maxRoundBytes),
 	}
 }
 
