@@ -18,33 +18,35 @@ import (
 
 // Holds takes over an admitted read or write that must wait for transactions, and reports whether
 // it did. The request returns through Shard.Admit.
-func (t *Primary) Holds(d session.Dest, req *proto.Request) bool { return !t.Idle() && t.holds(d, req) }
+func (t *Primary) Holds(d session.Dest, req *proto.Request) bool {
+	return !t.Idle() && t.holdIfBlocked(d, req)
+}
 
-func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
+func (t *Primary) holdIfBlocked(d session.Dest, req *proto.Request) bool {
 	switch req.Code {
 	case proto.CodeTransaction, proto.CodeTransactionRead, proto.CodeScan, proto.CodeClearScanner:
 		return false // Take waits by itself, and a scan goes on in its snapshot
 	}
-	if req.Backup && req.Code.IsRead() || t.passing == req || IsCrossTag(req, t.replica.FreshEnv()) || !t.Refresh() {
+	if req.Backup && req.Code.IsRead() || t.grantedRequest == req || IsCrossTag(req, t.replica.FreshEnv()) || !t.Refresh() {
 		return false
 	}
 	var one [1]txn.Lock
 	if a, _ := t.accessOf(&d, req, one[:0]); t.state.Admits(&a) {
 		return false
 	}
-	a, w := t.accessOf(&d, req, nil) // only a request that waits needs a copy on the heap
-	size := len(req.Args) + requestBytes + txn.LockBytes*len(a.Locks)
+	a, filter := t.accessOf(&d, req, nil) // only a request that waits needs a copy on the heap
+	size := len(req.Args) + requestOverhead + txn.LockBytes*len(a.Locks)
 	if !t.memory.Reserve(size) {
 		t.refuse(d, req)
 		return true
 	}
-	later := *req
-	later.Args, later.Name, later.Header, later.User = largebuf.Keep(req.Args), bytes.Clone(req.Name), bytes.Clone(req.Header), nil
-	t.wait(&a, w, d, &later, size)
+	copied := *req
+	copied.Args, copied.Name, copied.Header, copied.User = largebuf.Keep(req.Args), bytes.Clone(req.Name), bytes.Clone(req.Header), nil
+	t.waitAndReadmit(&a, filter, d, &copied, size)
 	return true
 }
 
-func (t *Primary) wait(a *txn.Access, w walk, d session.Dest, req *proto.Request, size int) {
+func (t *Primary) waitAndReadmit(a *txn.Access, filter keyFilter, d session.Dest, req *proto.Request, size int) {
 	deadline := d.Until
 	walks := Walks(req)
 	if walks {
@@ -54,13 +56,13 @@ func (t *Primary) wait(a *txn.Access, w walk, d session.Dest, req *proto.Request
 		t.memory.Release(size)
 		switch v {
 		case txn.GiveUp:
-			if !walks || !t.explainDoubt(d, req, a, w) {
+			if !walks || !t.explainDoubt(d, req, a, filter) {
 				t.refuse(d, req)
 			}
 		case txn.Proceed:
-			t.passing = req
+			t.grantedRequest = req
 			t.shard.Admit(d, req)
-			t.passing = nil
+			t.grantedRequest = nil
 		default:
 			t.shard.Admit(d, req)
 		}
@@ -75,15 +77,15 @@ func (t *Primary) refuse(d session.Dest, req *proto.Request) {
 
 var clientSeed = maphash.MakeSeed()
 
-// connection identifies a client of a Redis port.
-type connection struct {
+// redisConnection identifies a client of a Redis port.
+type redisConnection struct {
 	ref    loop.Ref
 	shard  proto.ShardID
 	number int64
 }
 
 // accessOf describes a request. It derives the hashes from the keys, because old clients send none.
-func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock) (a txn.Access, w walk) {
+func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock) (a txn.Access, filter keyFilter) {
 	a = txn.Access{Read: req.Code.IsRead(), Client: req.ID.Client, Follows: req.ID.After != 0}
 	switch req.Code {
 	case proto.CodeBatchGet:
@@ -101,7 +103,7 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		}
 		hashKey, _, _ := engine.SplitKey(m.Start)
 		if rrdb.WholePartition(&m) {
-			w = rrdb.ScanCovers(&m)
+			filter = rrdb.ScanCovers(&m)
 		} else {
 			a.Locks = append(locks, txn.Lock{Hash: proto.KeyHash(hashKey)})
 		}
@@ -109,13 +111,13 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		var m proto.RedisRequest
 		_ = m.DecodeArgs(req.Args) // invalid arguments belong to connection 0, and have no commands
 		if !a.Read {
-			a.Client, a.Follows = maphash.Comparable(clientSeed, connection{d.Ref, d.Shard, m.Connection})|1, true
+			a.Client, a.Follows = maphash.Comparable(clientSeed, redisConnection{d.Ref, d.Shard, m.Connection})|1, true
 		}
 		switch scope := redis.ScopeOf(&m); {
 		case scope == redis.NoRecords:
 			a.NoKeys = !plantedbug.Is(txn.PublishNeedsIdle)
 		case scope == redis.WholePartition, t.replica.FreshEnv().RedisSingle: // its scripts may use any key
-			w = redis.Lists(&m)
+			filter = redis.Lists(&m)
 		default:
 			a.Locks = append(locks, txn.Lock{Hash: proto.KeyHash(m.HashKey), Write: !a.Read})
 		}
@@ -124,10 +126,10 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 			a.Locks = append(locks, txn.Lock{Hash: hash, Write: !a.Read})
 		}
 	}
-	if w != nil {
-		a.Needs = w.needs
+	if filter != nil {
+		a.Needs = filter.needs
 	}
-	return a, w
+	return a, filter
 }
 
 // recordLocks returns the locks of the records of a DUPLICATE or a BULK_LOAD.
@@ -138,15 +140,15 @@ func recordLocks(r rrdb.Incomings) (locks []txn.Lock) {
 	return txn.Distinct(locks)
 }
 
-// intentsWait bounds the wait of AfterIntents.
-const intentsWait = int64(500 * time.Millisecond)
+// intentsTimeout bounds the wait of AfterIntents.
+const intentsTimeout = int64(500 * time.Millisecond)
 
-// AfterIntents calls done once the transactions that are prepared now have ended here, or with false
-// if that takes too long.
+// AfterIntents calls done once the transactions that are prepared now have ended here, or with
+// false if that takes too long.
 func (t *Primary) AfterIntents(done func(ok bool)) {
 	if a := (&txn.Access{Read: true}); t.state.Admits(a) {
 		done(true)
 	} else {
-		t.state.Wait(a, t.shard.Loop.Recent()+intentsWait, func(v txn.Verdict) { done(v == txn.Proceed) })
+		t.state.Wait(a, t.shard.Loop.Recent()+intentsTimeout, func(v txn.Verdict) { done(v == txn.Proceed) })
 	}
 }

@@ -14,18 +14,19 @@ import (
 // in its turn. So a busy key delays no other, and is not left out for ever.
 
 const (
-	// backgroundWait bounds a wait for locks, after which the source repeats the write.
-	backgroundWait = int64(10 * time.Second)
-	// maxSkipped bounds the locks that a step of the reaper goes around, and maxTurns the hashes for
-	// which it waits. Beyond either, it waits for the whole partition.
-	maxSkipped = 16384
-	maxTurns   = 1024
-	// reapRest follows a wait of the reaper that has ended without its locks.
-	reapRest = time.Second
+	// backgroundTimeout bounds a wait for locks, after which the source repeats the write.
+	backgroundTimeout = int64(10 * time.Second)
+	// maxSkippedLocks bounds the locks that a step of the reaper goes around, and maxReaperWaits
+	// the hashes for which it waits. Beyond either, it waits for the whole partition.
+	maxSkippedLocks = 16384
+	maxReaperWaits  = 1024
+	// reapRetryDelay follows a wait of the reaper that has ended without its locks.
+	reapRetryDelay = time.Second
 )
 
-// turn identifies the lock for which the reaper waits: that of a hash, or of the whole partition.
-type turn struct {
+// reaperLock identifies the lock for which the reaper waits: that of a hash, or of the whole
+// partition.
+type reaperLock struct {
 	hash  uint64
 	whole bool
 }
@@ -39,13 +40,13 @@ func (t *Primary) WriteInBackground(args []byte, keys [][]byte) {
 	}
 	a.Locks = txn.Distinct(a.Locks)
 	switch {
-	case !t.Refresh() || t.backgroundWaits:
+	case !t.Refresh() || t.hasBackgroundWait:
 	case t.state.Admits(&a):
 		t.replica.WriteInBackground(args)
 	default:
-		t.backgroundWaits = true
-		t.state.Wait(&a, t.shard.Loop.Recent()+backgroundWait, func(v txn.Verdict) {
-			t.backgroundWaits = false
+		t.hasBackgroundWait = true
+		t.state.Wait(&a, t.shard.Loop.Recent()+backgroundTimeout, func(v txn.Verdict) {
+			t.hasBackgroundWait = false
 			if v == txn.Proceed {
 				t.replica.WriteInBackground(args)
 			}
@@ -56,7 +57,7 @@ func (t *Primary) WriteInBackground(args []byte, keys [][]byte) {
 // Reap starts a step of the reaper at a time of the due index.
 func (t *Primary) Reap(from int64) {
 	if plantedbug.Is(txn.ReaperNeedsIdle) {
-		t.shard.Loop.After(reapRest, func() { t.replica.Due(from) })
+		t.shard.Loop.After(reapRetryDelay, func() { t.replica.Due(from) })
 	} else if t.Refresh() {
 		t.reap(from, nil)
 	}
@@ -64,10 +65,10 @@ func (t *Primary) Reap(from int64) {
 
 // reap is Reap for a step that has been granted some locks.
 func (t *Primary) reap(from int64, granted []txn.Lock) {
-	if locked, ok := t.state.LockedHashes(granted, maxSkipped); ok {
+	if locked, ok := t.state.LockedHashes(granted, maxSkippedLocks); ok {
 		t.replica.WriteInBackground(redis.ReapArgs(from, locked...))
 	} else {
-		t.awaitTurn(turn{whole: true}, from)
+		t.awaitReaperLock(reaperLock{whole: true}, from)
 	}
 }
 
@@ -76,36 +77,36 @@ func (t *Primary) Skipped(keys []redis.DueHash) {
 	if t == nil {
 		return
 	}
-	t.shard.later(func() {
+	t.shard.schedule(func() {
 		for _, key := range keys {
-			if len(t.turns) < maxTurns {
-				t.awaitTurn(turn{hash: key.Hash}, key.At)
+			if len(t.reaperWaits) < maxReaperWaits {
+				t.awaitReaperLock(reaperLock{hash: key.Hash}, key.At)
 			} else {
-				t.awaitTurn(turn{whole: true}, key.At)
+				t.awaitReaperLock(reaperLock{whole: true}, key.At)
 			}
 		}
 	})
 }
 
-func (t *Primary) awaitTurn(key turn, from int64) {
-	if earlier, waits := t.turns[key]; waits {
-		t.turns[key] = min(earlier, from)
+func (t *Primary) awaitReaperLock(key reaperLock, from int64) {
+	if earlier, waits := t.reaperWaits[key]; waits {
+		t.reaperWaits[key] = min(earlier, from)
 		return
 	}
-	if t.turns == nil {
-		t.turns = map[turn]int64{}
+	if t.reaperWaits == nil {
+		t.reaperWaits = map[reaperLock]int64{}
 	}
-	t.turns[key] = from
+	t.reaperWaits[key] = from
 	var a txn.Access
 	if !key.whole {
 		a.Locks = []txn.Lock{{Hash: key.hash, Write: true}}
 	}
 	resume := func(v txn.Verdict) {
-		from := t.turns[key]
-		delete(t.turns, key)
+		from := t.reaperWaits[key]
+		delete(t.reaperWaits, key)
 		switch {
 		case v != txn.Proceed:
-			t.shard.Loop.After(reapRest, func() { t.replica.Due(from) })
+			t.shard.Loop.After(reapRetryDelay, func() { t.replica.Due(from) })
 		case key.whole:
 			t.replica.WriteInBackground(redis.ReapArgs(from))
 		default:
@@ -115,6 +116,6 @@ func (t *Primary) awaitTurn(key turn, from int64) {
 	if t.state.Admits(&a) {
 		resume(txn.Proceed)
 	} else {
-		t.state.Wait(&a, t.shard.Loop.Recent()+backgroundWait, resume)
+		t.state.Wait(&a, t.shard.Loop.Recent()+backgroundTimeout, resume)
 	}
 }

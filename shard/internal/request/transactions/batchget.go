@@ -17,9 +17,9 @@ import (
 
 // BatchWatch notices the intents on the keys of a BATCH_GET.
 type BatchWatch struct {
-	locks []txn.Lock
-	until int64
-	stale bool
+	locks    []txn.Lock
+	deadline int64
+	isStale  bool
 }
 
 // batchLocks returns the shared locks of a BATCH_GET, or none if it is invalid.
@@ -44,9 +44,9 @@ func (t *Primary) WatchBatch(args []byte, until int64) *BatchWatch {
 	if t == nil {
 		return nil
 	}
-	w := &BatchWatch{locks: batchLocks(args), until: until}
-	t.dropWatches()
-	t.watches = append(t.watches, w)
+	w := &BatchWatch{locks: batchLocks(args), deadline: until}
+	t.pruneBatchWatches()
+	t.batchWatches = append(t.batchWatches, w)
 	return w
 }
 
@@ -55,35 +55,35 @@ func (t *Primary) Spoils(w *BatchWatch) bool {
 	if t == nil || w == nil {
 		return t != nil // it has had its first transaction meanwhile
 	}
-	spoiled := w.stale || !slices.Contains(t.watches, w)
-	w.stale = true
+	spoiled := w.isStale || !slices.Contains(t.batchWatches, w)
+	w.isStale = true
 	return spoiled
 }
 
-func (t *Primary) dropWatches() {
+func (t *Primary) pruneBatchWatches() {
 	now := t.shard.Loop.Recent()
-	t.watches = slices.DeleteFunc(t.watches, func(w *BatchWatch) bool { return w.stale || now > w.until })
+	t.batchWatches = slices.DeleteFunc(t.batchWatches, func(w *BatchWatch) bool { return w.isStale || now > w.deadline })
 }
 
-// endWatches is called before the writes of an intent are proposed.
-func (t *Primary) endWatches(payload []byte) {
-	t.dropWatches()
-	if len(t.watches) == 0 {
+// invalidateBatchWatches is called before the writes of an intent are proposed.
+func (t *Primary) invalidateBatchWatches(payload []byte) {
+	t.pruneBatchWatches()
+	if len(t.batchWatches) == 0 {
 		return
 	}
 	if crosstag.Owns(payload) {
-		keystore.EachEffectKey(crosstag.Effects(payload), t.endWatchesOf)
+		keystore.EachEffectKey(crosstag.Effects(payload), t.invalidateBatchWatchesOf)
 		return
 	}
 	for op, writes := (txnwire.Op{}), txnwire.Ops(payload); writes.Next(&op); {
-		t.endWatchesOf(op.Key)
+		t.invalidateBatchWatchesOf(op.Key)
 	}
 }
 
-func (t *Primary) endWatchesOf(key []byte) {
+func (t *Primary) invalidateBatchWatchesOf(key []byte) {
 	lock := txn.Lock{Hash: proto.RawKeyHash(key)}
-	for _, w := range t.watches {
+	for _, w := range t.batchWatches {
 		_, found := slices.BinarySearchFunc(w.locks, lock, txn.ByHash)
-		w.stale = w.stale || found
+		w.isStale = w.isStale || found
 	}
 }

@@ -27,9 +27,9 @@ func Walks(req *proto.Request) bool {
 
 // ExpiryWatch describes a read in a lane. The zero value is never void.
 type ExpiryWatch struct {
-	since   int64
-	hash    uint64
-	several []txn.Lock // instead of hash
+	admittedAt int64
+	hash       uint64
+	locks      []txn.Lock // instead of hash
 }
 
 // WatchExpiry starts to watch a read that was admitted at a time of Loop.Recent. t may be nil.
@@ -38,22 +38,24 @@ func (t *Primary) WatchExpiry(req *proto.Request, admitted int64) ExpiryWatch {
 	case req.Backup, req.Code == proto.CodeScan, t != nil && Walks(req):
 		return ExpiryWatch{}
 	case t == nil: // the first transaction of the reign makes it void
-		return ExpiryWatch{since: admitted}
+		return ExpiryWatch{admittedAt: admitted}
 	case req.Code == proto.CodeBatchGet:
-		return ExpiryWatch{since: admitted, several: batchLocks(req.Args)}
+		return ExpiryWatch{admittedAt: admitted, locks: batchLocks(req.Args)}
 	}
 	hash, _ := rrdb.RequestHash(req.Code, req.Args)
-	return ExpiryWatch{since: admitted, hash: hash}
+	return ExpiryWatch{admittedAt: admitted, hash: hash}
 }
 
 // Outdates reports whether a watched read is void. t may be nil.
-func (t *Primary) Outdates(w *ExpiryWatch) bool { return t != nil && w.since != 0 && t.outdates(w) }
+func (t *Primary) Outdates(w *ExpiryWatch) bool {
+	return t != nil && w.admittedAt != 0 && t.isOutdated(w)
+}
 
-func (t *Primary) outdates(w *ExpiryWatch) bool {
-	if w.several == nil {
-		return t.state.OverdueSince(w.hash, w.since)
+func (t *Primary) isOutdated(w *ExpiryWatch) bool {
+	if w.locks == nil {
+		return t.state.OverdueSince(w.hash, w.admittedAt)
 	}
-	return slices.ContainsFunc(w.several, func(l txn.Lock) bool { return t.state.OverdueSince(l.Hash, w.since) })
+	return slices.ContainsFunc(w.locks, func(l txn.Lock) bool { return t.state.OverdueSince(l.Hash, w.admittedAt) })
 }
 
 // Overdue reports whether a read must not advance its time now.

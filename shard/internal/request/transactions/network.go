@@ -37,23 +37,23 @@ const (
 	maxLockCalls = 6 * txn.MaxLockRound
 )
 
-// fits reports whether a connection can carry a message. A larger one would fail in every attempt,
-// or close a connection that other requests share.
-func (s *Shard) fits(bytes int) bool {
+// fitsConnection reports whether a connection can carry a message. A larger one would fail in every
+// attempt, or close a connection that other requests share.
+func (s *Shard) fitsConnection(bytes int) bool {
 	limit := s.Replies.MaxOutbound / 2
 	return limit == 0 || bytes+session.ResultFraming <= limit
 }
 
-// fitsRequest is fits for a request, which the receiver also takes as one frame.
+// fitsRequest is fitsConnection for a request, which the receiver also takes as one frame.
 func (s *Shard) fitsRequest(r *txn.Request) bool {
-	bytes := headBytes(r) + len(r.Payload)
-	return s.fits(bytes) && (s.MaxFrame == 0 || bytes+session.ResultFraming <= s.MaxFrame)
+	bytes := maxHeaderBytes(r) + len(r.Payload)
+	return s.fitsConnection(bytes) && (s.MaxFrame == 0 || bytes+session.ResultFraming <= s.MaxFrame)
 }
 
-// headBytes is an upper bound on the size of a request without its payload.
-func headBytes(r *txn.Request) int { return 128 + 9*len(r.Locks) }
+// maxHeaderBytes is an upper bound on the size of a request without its payload.
+func maxHeaderBytes(r *txn.Request) int { return 128 + 9*len(r.Locks) }
 
-func failedWith(o txnwire.Outcome) *txn.Response {
+func failureResponse(o txnwire.Outcome) *txn.Response {
 	return &txn.Response{Status: txn.Failed, Result: (&txnwire.Reply{Outcome: o}).Append(nil)}
 }
 
@@ -61,7 +61,7 @@ func failedWith(o txnwire.Outcome) *txn.Response {
 func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	s := h.shard
 	if !s.fitsRequest(r) {
-		s.later(func() { done(failedWith(txnwire.MessageTooLarge)) })
+		s.schedule(func() { done(failureResponse(txnwire.MessageTooLarge)) })
 		return
 	}
 	if name := h.replica.TableName(); h.table == nil || h.table.Name != name {
@@ -71,7 +71,7 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	m := table.View().Map
 	if m == nil || m.App != h.replica.GPID().App {
 		table.Hurry()
-		s.later(func() { done(nil) })
+		s.schedule(func() { done(nil) })
 		return
 	}
 	g := proto.GPID{App: m.App, Part: m.Partition(r.Hash)}
@@ -79,23 +79,23 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 		if resp == nil || resp.Count == 0 { // no primary has served it
 			table.Suspect(g.Part, m)
 		}
-		s.later(func() { done(resp) })
+		s.schedule(func() { done(resp) })
 	}
 	switch address := m.Entries[g.Part].Primary; address {
 	case "":
 		arrived(nil)
 	case s.Address:
-		s.pass(g, r, false, arrived)
+		s.sendLocal(g, r, false, arrived)
 	default:
-		s.call(address, g, r, arrived)
+		s.sendRemote(address, g, r, arrived)
 	}
 }
 
-// pass hands a request to the loop of a partition on this server. respond runs on this loop.
-func (s *Shard) pass(g proto.GPID, r *txn.Request, child bool, respond func(*txn.Response)) {
+// sendLocal hands a request to the loop of a partition on this server. respond runs on this loop.
+func (s *Shard) sendLocal(g proto.GPID, r *txn.Request, child bool, respond func(*txn.Response)) {
 	owner := s.Owner(g)
 	if owner == s {
-		s.later(func() { s.handle(g, r, child, respond) })
+		s.schedule(func() { s.handle(g, r, child, respond) })
 		return
 	}
 	owner.Loop.Post(func() {
@@ -103,8 +103,8 @@ func (s *Shard) pass(g proto.GPID, r *txn.Request, child bool, respond func(*txn
 	})
 }
 
-// call sends a request to another server. respond may be called before it returns.
-func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(*txn.Response)) {
+// sendRemote sends a request to another server. respond may be called before it returns.
+func (s *Shard) sendRemote(address string, g proto.GPID, r *txn.Request, respond func(*txn.Response)) {
 	timeout, locks := r.Wait+stepTimeout, 0
 	switch r.Kind {
 	case txn.KindQuery, txn.KindProbe, txn.KindAbort:
@@ -124,7 +124,7 @@ func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(
 	}
 	head := *r
 	head.Payload = nil // it ends the message, and may be too large to copy on the loop
-	s.Relays.CallWithPrefix(address, true, head.Append(make([]byte, 0, headBytes(r))), &req, func(result []byte) {
+	s.Relays.CallWithPrefix(address, true, head.Append(make([]byte, 0, maxHeaderBytes(r))), &req, func(result []byte) {
 		s.lockCalls.Add(g.App, -locks)
 		resp := new(txn.Response)
 		if resp.Decode(result) != nil {
@@ -150,7 +150,7 @@ func (s *Shard) Serve(c session.Call, req *proto.Request) {
 			s.Replies.Fail(&c, proto.ErrInvalidState)
 		case len(resp.Result) == 0 || s.Replies.Room(&c, len(resp.Result)):
 			head := *resp
-			head.Result = nil // like the payload in call
+			head.Result = nil // like the payload in sendRemote
 			buf, mark := s.Replies.Begin(&c)
 			s.Replies.EndWith(&c, head.Append(buf), mark, resp.Result)
 		}
@@ -163,7 +163,7 @@ func (s *Shard) handle(g proto.GPID, r *txn.Request, child bool, respond func(*t
 	t, primary := s.Find(g)
 	switch {
 	case t == nil && child && primary != "":
-		s.call(primary, g, r, respond)
+		s.sendRemote(primary, g, r, respond)
 	case t == nil || !t.Refresh() || t.replica.Partitions() <= 0:
 		respond(nil)
 	case t.state.Range().Contains(r.Hash):
@@ -171,6 +171,6 @@ func (s *Shard) handle(g proto.GPID, r *txn.Request, child bool, respond func(*t
 	case child:
 		respond(nil)
 	default:
-		s.pass(proto.GPID{App: g.App, Part: split.NextHalf(g.Part, r.Hash)}, r, true, respond)
+		s.sendLocal(proto.GPID{App: g.App, Part: split.NextHalf(g.Part, r.Hash)}, r, true, respond)
 	}
 }

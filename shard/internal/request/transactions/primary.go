@@ -52,15 +52,16 @@ type Shard struct {
 	// Unpack returns the uncompressed arguments of a DUPLICATE, or nil if it has no records.
 	Unpack func(args []byte) []byte
 
-	deferred  []func()
+	scheduled []func()
 	lockCalls fairshare.Pool // requests for locks that other servers have not answered
 }
 
-// later has Resume call fn. The protocol thus never runs inside the write path, or inside itself.
-func (s *Shard) later(fn func()) { s.deferred = append(s.deferred, fn) }
+// schedule has Resume call fn. The protocol thus never runs inside the write path, or inside
+// itself.
+func (s *Shard) schedule(fn func()) { s.scheduled = append(s.scheduled, fn) }
 
 // Pending reports whether the turn must call Resume.
-func (s *Shard) Pending() bool { return len(s.deferred) > 0 }
+func (s *Shard) Pending() bool { return len(s.scheduled) > 0 }
 
 // Idle reports whether no transaction holds a worker or asks another server for locks.
 func (s *Shard) Idle() bool {
@@ -69,11 +70,11 @@ func (s *Shard) Idle() bool {
 
 // Resume continues the transactions whose steps have ended, or whose messages have arrived.
 func (s *Shard) Resume() {
-	for i := 0; i < len(s.deferred); i++ {
-		s.deferred[i]()
+	for i := 0; i < len(s.scheduled); i++ {
+		s.scheduled[i]()
 	}
-	clear(s.deferred)
-	s.deferred = s.deferred[:0]
+	clear(s.scheduled)
+	s.scheduled = s.scheduled[:0]
 }
 
 // Replica is the replica of a Primary.
@@ -104,7 +105,8 @@ type Replica interface {
 	Time() time.Time
 	// AfterEvents calls done once the notifications of its committed writes have been delivered.
 	AfterEvents(done func())
-	// WriteInBackground starts a REDIS_WRITE that has no client, and Due wakes the reaper at a time.
+	// WriteInBackground starts a REDIS_WRITE that has no client, and Due wakes the reaper at a
+	// time.
 	WriteInBackground(args []byte)
 	Due(at int64)
 	// DropTransactions is called when a new primary has found no record of a transaction.
@@ -113,11 +115,11 @@ type Replica interface {
 
 // Primary is the transaction state of a replica for one reign.
 type Primary struct {
-	state   *txn.Partition
-	shard   *Shard
-	replica Replica
-	stats   *Stats
-	ended   bool
+	state    *txn.Partition
+	shard    *Shard
+	replica  Replica
+	stats    *Stats
+	hasEnded bool
 
 	account *fairshare.Account
 	// memory has the small transactions and the waiting requests. stepMemory has the locks, records
@@ -125,14 +127,14 @@ type Primary struct {
 	memory     membudget.Account
 	stepMemory membudget.Credit
 
-	table    *routes.Table
-	observed int64   // see Observe
-	held     []*step // for a split
-	passing  *proto.Request
-	watches  []*BatchWatch
+	table             *routes.Table
+	observedTimestamp int64   // see Observe
+	heldSteps         []*step // for a split
+	grantedRequest    *proto.Request
+	batchWatches      []*BatchWatch
 
-	turns           map[turn]int64 // the reaper's waits, with the times from which they continue
-	backgroundWaits bool           // see WriteInBackground
+	reaperWaits       map[reaperLock]int64 // the reaper's waits, with the times from which they continue
+	hasBackgroundWait bool                 // see WriteInBackground
 }
 
 // Stats counts the transactions of a partition.
@@ -172,8 +174,8 @@ func (s *Shard) newPrimary(r Replica, stats *Stats) *Primary {
 }
 
 func (t *Primary) open(open func(txn.Host, *txn.Stats, txn.Range, uint64) *txn.Partition) {
-	old, h := t.state, &host{Primary: t, own: t.ownRange()}
-	h.state = open(h, &t.stats.Stats, h.own, rand.Uint64()|1)
+	old, h := t.state, &host{Primary: t, hashRange: t.ownRange()}
+	h.state = open(h, &t.stats.Stats, h.hashRange, rand.Uint64()|1)
 	t.state = h.state
 	if old != nil {
 		old.Close() // its waiting requests move to the new state
@@ -191,7 +193,7 @@ func (t *Primary) ownRange() txn.Range {
 // Refresh loads the records again if the state has closed, or if the partition was split. It
 // reports whether the replica still is the primary.
 func (t *Primary) Refresh() bool {
-	if t.ended || !t.replica.Writable() {
+	if t.hasEnded || !t.replica.Writable() {
 		return false
 	}
 	if t.state.Closed() || t.state.Range() != t.ownRange() {
@@ -205,7 +207,7 @@ func (t *Primary) Suspend() { t.state.Close() }
 
 // Resign ends the reign.
 func (t *Primary) Resign() {
-	t.ended = true
+	t.hasEnded = true
 	t.state.Close()
 }
 
@@ -230,22 +232,26 @@ func (t *Primary) Doubts(age time.Duration) []txn.Doubt {
 // host implements txn.Host for one txn.Partition.
 type host struct {
 	*Primary
-	own   txn.Range
-	state *txn.Partition // nil while it is being opened
+	hashRange txn.Range
+	state     *txn.Partition // nil while it is being opened
 }
 
-// outdated reports whether the partition was closed or split.
-func (h *host) outdated() bool { return h.state != nil && h.state.Closed() || h.own != h.ownRange() }
+// isOutdated reports whether the partition was closed or split.
+func (h *host) isOutdated() bool {
+	return h.state != nil && h.state.Closed() || h.hashRange != h.ownRange()
+}
 
 func (h *host) Now() int64                       { return h.shard.Loop.Recent() }
 func (h *host) After(d time.Duration, fn func()) { h.shard.Loop.After(d, fn) }
 func (h *host) Timestamp() int64                 { return h.replica.Writer().Floor() }
 
-func (h *host) Leased() bool { return h.replica.Leased() && !h.replica.HoldsWrites() && !h.outdated() }
+func (h *host) Leased() bool {
+	return h.replica.Leased() && !h.replica.HoldsWrites() && !h.isOutdated()
+}
 
 func (h *host) Observe(timestamp int64) {
 	if h.replica.TimestampLead() != 0 {
-		h.observed = max(h.observed, timestamp)
+		h.observedTimestamp = max(h.observedTimestamp, timestamp)
 	}
 }
 

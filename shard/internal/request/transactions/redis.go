@@ -17,14 +17,14 @@ func IsCrossTag(req *proto.Request, env *rrdb.Env) bool {
 	return env.RedisSpread && (req.Code == proto.CodeRedisWrite || req.Code == proto.CodeRedisRead) && proto.IsCrossTag(req.Args)
 }
 
-// commands is a Redis request across hash tags.
-type commands struct {
-	client
+// redisTransaction is a Redis request across hash tags.
+type redisTransaction struct {
+	baseTransaction
 	crosstag.Transaction
 }
 
-func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
-	x := &commands{client: t.newClient(d, req)}
+func (t *Primary) takeRedis(d session.Dest, req *proto.Request) {
+	x := &redisTransaction{baseTransaction: t.newBaseTransaction(d, req)}
 	x.Host, x.Write, x.ReplyRoom = x, req.Code == proto.CodeRedisWrite, &x.room
 	x.Workers, x.Account = &t.shard.Workers.scripts, t.account
 	switch {
@@ -37,7 +37,7 @@ func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
 	}
 }
 
-func (x *commands) start(v txn.Verdict) {
+func (x *redisTransaction) start(v txn.Verdict) {
 	if x.mayStart(v, proto.KeyHash(x.Request.HashKey), &txn.Access{Read: true}, x.start) {
 		x.begin(x, txn.Options{Deadline: earlyDeadline(&x.call.Dest), MaxResults: crosstag.MaxReadBytes})
 	}
@@ -48,30 +48,30 @@ func (x *commands) start(v txn.Verdict) {
 func earlyDeadline(d *session.Dest) int64 { return d.Until - (d.Until-d.At)/5 }
 
 // Fail implements txn.Transaction.
-func (x *commands) Fail(code proto.ErrCode) {
+func (x *redisTransaction) Fail(code proto.ErrCode) {
 	x.Cancel()
-	x.client.Fail(code)
+	x.baseTransaction.Fail(code)
 }
 
 // Lifetime implements txn.Transaction.
-func (x *commands) Lifetime() (time.Duration, bool) { return x.lifetime(x.Result.LiveUntil) }
+func (x *redisTransaction) Lifetime() (time.Duration, bool) { return x.lifetime(x.Result.LiveUntil) }
 
 // FreshEnv and the following methods implement crosstag.Host.
-func (x *commands) FreshEnv() *rrdb.Env { return x.t.replica.FreshEnv() }
-func (x *commands) Now() int64          { return x.t.shard.Loop.Recent() }
+func (x *redisTransaction) FreshEnv() *rrdb.Env { return x.primary.replica.FreshEnv() }
+func (x *redisTransaction) Now() int64          { return x.primary.shard.Loop.Recent() }
 
-func (x *commands) Run(atOnce bool, work, done func()) {
+func (x *redisTransaction) Run(atOnce bool, work, done func()) {
 	if atOnce {
-		x.t.runInLane(work, done)
+		x.primary.runInLane(work, done)
 	} else {
-		x.t.runInTurn(work, done)
+		x.primary.runWithWorker(work, done)
 	}
 }
 
-func (x *commands) After(d time.Duration, fn func()) { x.t.shard.Loop.After(d, fn) }
+func (x *redisTransaction) After(d time.Duration, fn func()) { x.primary.shard.Loop.After(d, fn) }
 
-func (x *commands) complete(r *writepath.TaskResult) {
+func (x *redisTransaction) fillResult(r *writepath.TaskResult) {
 	r.Reply, r.Events, r.Lookups, r.Request = x.Result.Reply, x.Result.Events, &x.Result.Lookups, &x.Request
 }
 
-func (x *commands) end(bool) { x.release() }
+func (x *redisTransaction) end(bool) { x.release() }

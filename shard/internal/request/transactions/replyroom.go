@@ -14,10 +14,10 @@ import (
 type replyRoom struct {
 	work *redis.Work // of the latest evaluation, if that is within one partition
 
-	mu      sync.Mutex // the transaction may end while a lane evaluates it
-	memory  membudget.Reservation
-	refused bool // an evaluation has got no memory, so the client has to try again
-	closed  bool
+	mu         sync.Mutex // the transaction may end while a lane evaluates it
+	memory     membudget.Reservation
+	wasRefused bool // an evaluation has got no memory, so the client has to try again
+	isClosed   bool
 }
 
 // Grow implements rrdb.Room.
@@ -32,25 +32,25 @@ func (r *replyRoom) Grow(bytes int) (granted int) {
 }
 
 func (r *replyRoom) grow(bytes int) (granted int) {
-	if !r.closed && !r.refused {
+	if !r.isClosed && !r.wasRefused {
 		granted = r.memory.Grow(bytes)
 	}
-	r.refused = r.refused || granted < bytes
+	r.wasRefused = r.wasRefused || granted < bytes
 	return granted
 }
 
-// complete records in a result whether its reply has memory.
-func (r *replyRoom) complete(result *writepath.TaskResult) {
+// fillResult records in a result whether its reply has memory.
+func (r *replyRoom) fillResult(result *writepath.TaskResult) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.grow(len(result.Reply))
-	result.Reserved, result.NoRoom = r.memory.Held() > 0, result.NoRoom || r.refused
+	result.Reserved, result.NoRoom = r.memory.Held() > 0, result.NoRoom || r.wasRefused
 }
 
 // close releases the memory for good.
 func (r *replyRoom) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.closed = true
+	r.isClosed = true
 	r.memory.Release()
 }

@@ -17,10 +17,10 @@ import (
 	"pegasus/shard/internal/request/writepath"
 )
 
-// request is the transaction of a client. Within one partition it is a writepath.Task, and
-// otherwise a txn.Transaction.
-type request struct {
-	client
+// nativeTransaction is the transaction of a client. Within one partition it is a writepath.Task,
+// and otherwise a txn.Transaction.
+type nativeTransaction struct {
+	baseTransaction
 	ops    txnwire.Request
 	access txn.Access
 
@@ -30,32 +30,33 @@ type request struct {
 	outcome txnwire.Outcome
 
 	liveUntil int64 // see setReads
-	readBytes int   // the part of client.reserved that is for the records and a small reply
+	readBytes int   // the part of reservedBytes that is for the records and a small reply
 }
 
 // A transaction takes about this memory: its arguments, the parts and the writes, and its state.
 const (
-	argumentCopies = 3
-	requestBytes   = 2 << 10
+	argumentCopies  = 3
+	requestOverhead = 2 << 10
 )
 
-// maxResults is the limit on the values that a transaction reads, with the framing of its records.
-const maxResults = txnwire.MaxBytes + 24*txnwire.MaxOps
+// maxResultBytes is the limit on the values that a transaction reads, with the framing of its
+// records.
+const maxResultBytes = txnwire.MaxBytes + 24*txnwire.MaxOps
 
 // Take starts a transaction that was admitted.
 func (t *Primary) Take(d session.Dest, req *proto.Request) {
 	s, code := t.shard, req.Code
 	if code == proto.CodeRedisWrite || code == proto.CodeRedisRead {
-		t.takeCommands(d, req)
+		t.takeRedis(d, req)
 		return
 	}
-	x := &request{client: t.newClient(d, req)}
-	if !x.Reserve(argumentCopies*len(req.Args) + requestBytes) {
+	x := &nativeTransaction{baseTransaction: t.newBaseTransaction(d, req)}
+	if !x.Reserve(argumentCopies*len(req.Args) + requestOverhead) {
 		x.Fail(proto.ErrBusy)
 		return
 	}
 	err := x.ops.DecodeArgs(largebuf.Keep(req.Args))
-	t.run(len(req.Args), func() {
+	t.runBySize(len(req.Args), func() {
 		if err == nil {
 			err = transaction.Validate(&x.ops, code, s.MaxWrite)
 		}
@@ -84,8 +85,8 @@ func locksOf(r *txnwire.Request) []txn.Lock {
 }
 
 // start begins the transaction, or continues it after a wait.
-func (x *request) start(v txn.Verdict) {
-	t, before := x.t, x.t.state
+func (x *nativeTransaction) start(v txn.Verdict) {
+	t, before := x.primary, x.primary.state
 	if !x.mayStart(v, proto.RawKeyHash(x.ops.HomeKey()), &x.access, x.start) {
 		return
 	}
@@ -100,12 +101,12 @@ func (x *request) start(v txn.Verdict) {
 	case x.call.To.Code.IsWrite() && t.replica.WriteRefusal() != proto.ErrOK:
 		x.Fail(t.replica.WriteRefusal())
 	default:
-		t.replica.Writer().Submit(&x.call, &x.id, (*localRequest)(x), true)
+		t.replica.Writer().Submit(&x.call, &x.id, (*localTransaction)(x), true)
 	}
 }
 
-func (x *request) options() txn.Options {
-	o := txn.Options{Age: x.ops.Age, Deadline: x.call.Until, MaxResults: maxResults, Reservation: txn.Reservation{ID: x.ops.Reservation}}
+func (x *nativeTransaction) options() txn.Options {
+	o := txn.Options{Age: x.ops.Age, Deadline: x.call.Until, MaxResults: maxResultBytes, Reservation: txn.Reservation{ID: x.ops.Reservation}}
 	if x.call.To.Code.IsWrite() { // a client that may only read must not keep writers waiting
 		o.Reservation.Hold = x.ops.Hold
 	}
@@ -113,43 +114,43 @@ func (x *request) options() txn.Options {
 }
 
 // Lifetime implements txn.Transaction.
-func (x *request) Lifetime() (time.Duration, bool) { return x.lifetime(x.liveUntil) }
+func (x *nativeTransaction) Lifetime() (time.Duration, bool) { return x.lifetime(x.liveUntil) }
 
 // Abandoned implements txn.Transaction. A native client keeps its connection after a timeout.
-func (x *request) Abandoned() bool {
-	return x.call.Expired(x.t.shard.Loop.Recent()) || x.client.Abandoned()
+func (x *nativeTransaction) Abandoned() bool {
+	return x.call.Expired(x.primary.shard.Loop.Recent()) || x.baseTransaction.Abandoned()
 }
 
-// end implements decider.
-func (x *request) end(evaluated bool) {
+// end implements clientTransaction.
+func (x *nativeTransaction) end(evaluated bool) {
 	if evaluated && x.outcome == txnwire.Else {
-		x.t.stats.conditionsFailed++
+		x.primary.stats.conditionsFailed++
 	}
 	x.release()
 }
 
-// complete implements decider.
-func (x *request) complete(r *writepath.TaskResult) { r.Reply = x.reply }
+// fillResult implements clientTransaction.
+func (x *nativeTransaction) fillResult(r *writepath.TaskResult) { r.Reply = x.reply }
 
-func (x *request) setReply(r txnwire.Reply) {
+func (x *nativeTransaction) setReply(r txnwire.Reply) {
 	x.reply, x.outcome = r.Append(make([]byte, 0, 8+len(r.Key)+len(r.Results))), r.Outcome
 }
 
 // limitReply fails an evaluation whose reply could not be sent.
 func (s *Shard) limitReply(reply txnwire.Reply, writes txnwire.Ops) (txnwire.Reply, txnwire.Ops) {
-	if !s.fits(len(reply.Results)) {
+	if !s.fitsConnection(len(reply.Results)) {
 		return txnwire.Reply{Outcome: txnwire.MessageTooLarge}, nil
 	}
 	return reply, writes
 }
 
 // Evaluate implements writepath.Task.
-func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) writepath.TaskResult {
+func (x *localTransaction) Evaluate(work *redis.Work, copies *keystore.RawCopies) writepath.TaskResult {
 	stored := transaction.Stored{Tx: &work.Tx, Copies: copies, Room: work.NativeRoom()}
 	x.room.work = work
 	reply := txnwire.Reply{Outcome: txnwire.ReadsTooLarge} // if a read exceeds a limit
 	work.Native(x.ops.Size(), func() (keep bool) {
-		result, writes := x.t.shard.limitReply(transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read, &x.room))
+		result, writes := x.primary.shard.limitReply(transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read, &x.room))
 		if stored.NoRoom {
 			return false
 		}
@@ -159,17 +160,17 @@ func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) wr
 		}
 		return keep
 	})
-	(*request)(x).setReply(reply)
+	(*nativeTransaction)(x).setReply(reply)
 	r := writepath.TaskResult{Reply: x.reply, NoRoom: stored.NoRoom}
-	x.room.complete(&r)
+	x.room.fillResult(&r)
 	return r
 }
 
-// localRequest is a transaction within one partition.
-type localRequest request
+// localTransaction is a transaction within one partition.
+type localTransaction nativeTransaction
 
 // Hashes implements writepath.Scoped.
-func (x *localRequest) Hashes() iter.Seq[uint64] {
+func (x *localTransaction) Hashes() iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for _, l := range x.access.Locks {
 			if !yield(l.Hash) {
@@ -180,70 +181,70 @@ func (x *localRequest) Hashes() iter.Seq[uint64] {
 }
 
 // AppendRecords implements writepath.Task.
-func (x *localRequest) AppendRecords(*engine.BatchBuilder) {}
+func (x *localTransaction) AppendRecords(*engine.BatchBuilder) {}
 
 // End implements writepath.Task.
-func (x *localRequest) End(code proto.ErrCode) { (*request)(x).end(code == proto.ErrOK) }
+func (x *localTransaction) End(code proto.ErrCode) { (*nativeTransaction)(x).end(code == proto.ErrOK) }
 
 // partIndex finds the parts of a transaction by hash.
 type partIndex struct {
-	layout txn.Layout
-	parts  []txn.Part
-	at     map[txn.Range]int // nil while there are few
+	layout  txn.Layout
+	parts   []txn.Part
+	byRange map[txn.Range]int // nil while there are few
 }
 
-const fewParts = 8
+const maxUnindexedParts = 8
 
-// of returns the part of a hash, which is valid until the next call.
-func (p *partIndex) of(hash uint64) *txn.Part {
+// partOf returns the part of a hash, which is valid until the next call.
+func (p *partIndex) partOf(hash uint64) *txn.Part {
 	r := p.layout.RangeOf(hash)
-	if p.at == nil && len(p.parts) > fewParts {
-		p.at = map[txn.Range]int{}
+	if p.byRange == nil && len(p.parts) > maxUnindexedParts {
+		p.byRange = map[txn.Range]int{}
 		for i := range p.parts {
-			p.at[p.parts[i].Range] = i
+			p.byRange[p.parts[i].Range] = i
 		}
 	}
-	i, found := p.at[r]
-	for j := 0; p.at == nil && !found && j < len(p.parts); j++ {
+	i, found := p.byRange[r]
+	for j := 0; p.byRange == nil && !found && j < len(p.parts); j++ {
 		i, found = j, p.parts[j].Range == r
 	}
 	if !found {
 		i, p.parts = len(p.parts), append(p.parts, txn.Part{Range: r})
-		if p.at != nil {
-			p.at[r] = i
+		if p.byRange != nil {
+			p.byRange[r] = i
 		}
 	}
 	return &p.parts[i]
 }
 
 // Divide implements txn.Transaction.
-func (x *request) Divide(l txn.Layout, done func([]txn.Part)) {
+func (x *nativeTransaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	index, reads := partIndex{layout: l, parts: make([]txn.Part, 0, 2)}, new(transaction.Reads)
 	x.reads, x.layout = reads, l
-	x.t.run(x.ops.Size(), func() {
+	x.primary.runBySize(x.ops.Size(), func() {
 		for _, lock := range x.access.Locks {
-			part := index.of(lock.Hash)
+			part := index.partOf(lock.Hash)
 			part.Locks = append(part.Locks, lock)
 		}
 		reads.List(&x.ops, func(get txnwire.Op) {
-			part := index.of(proto.RawKeyHash(get.Key))
+			part := index.partOf(proto.RawKeyHash(get.Key))
 			part.Reads = txnwire.Ops(part.Reads).Append(&get)
 		})
 	}, func() { done(index.parts) })
 }
 
 // Evaluate implements txn.Transaction.
-func (x *request) Evaluate(parts []txn.Part, done func()) {
-	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.t.replica.Time()
+func (x *nativeTransaction) Evaluate(parts []txn.Part, done func()) {
+	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.primary.replica.Time()
 	bytes := 0
 	for i := range parts {
 		bytes += len(parts[i].Result)
 	}
 	if more := bytes - x.readBytes; more > 0 { // the attempt's reservation ends with the evaluation
-		x.t.memory.Force(more)
-		x.reserved, x.readBytes = x.reserved+more, bytes
+		x.primary.memory.Force(more)
+		x.reservedBytes, x.readBytes = x.reservedBytes+more, bytes
 	}
-	x.t.run(x.ops.Size()+bytes, func() {
+	x.primary.runBySize(x.ops.Size()+bytes, func() {
 		// The partitions were read at different times, so a record may have expired since.
 		if x.liveUntil = setReads(reads, parts); x.liveUntil != 0 && x.liveUntil <= now.UnixMilli() {
 			for i := range parts {
@@ -251,11 +252,11 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 			}
 			return
 		}
-		reply, writes := x.t.shard.limitReply(reads.Evaluate(&x.ops, engine.EpochSeconds(now.UnixMicro()), &x.room))
+		reply, writes := x.primary.shard.limitReply(reads.Evaluate(&x.ops, engine.EpochSeconds(now.UnixMicro()), &x.room))
 		x.setReply(reply)
 		x.reads = nil
 		for op := (txnwire.Op{}); writes.Next(&op); {
-			part := index.of(proto.RawKeyHash(op.Key))
+			part := index.partOf(proto.RawKeyHash(op.Key))
 			part.Writes = txnwire.Ops(part.Writes).Append(&op)
 		}
 	}, done)
@@ -278,7 +279,7 @@ func setReads(reads *transaction.Reads, parts []txn.Part) (liveUntil int64) {
 }
 
 // Reject implements txn.Transaction.
-func (x *request) Reject(r *txn.Response) {
+func (x *nativeTransaction) Reject(r *txn.Response) {
 	outcome := txnwire.ReadsTooLarge
 	if r.Status == txn.Skewed {
 		outcome = txnwire.ClockSkew

@@ -17,38 +17,38 @@ import (
 	"pegasus/shard/internal/request/writepath"
 )
 
-// holdPause is how often a step that a split holds back is tried again.
-const holdPause = 3 * time.Millisecond
+// splitRetryInterval is how often a step that a split holds back is tried again.
+const splitRetryInterval = 3 * time.Millisecond
 
 // step is a txn.Step as a writepath.Task.
 type step struct {
 	*txn.Step
-	host    *host
-	request decider // of a Decide
-	after   int64
-	invalid bool // the last evaluation has failed; Result says why
-	noRoom  bool // it has got no memory for the records that it reads
-	code    proto.ErrCode
+	host           *host
+	owner          clientTransaction // of a Decide
+	afterTimestamp int64
+	isInvalid      bool // the last evaluation has failed; Result says why
+	noRoom         bool // it has got no memory for the records that it reads
+	endCode        proto.ErrCode
 }
 
 // Execute implements txn.Host.
 func (h *host) Execute(s *txn.Step) {
 	next := &step{Step: s, host: h}
-	next.request, _ = s.Transaction.(decider)
-	if len(h.held) == 0 && !h.replica.HoldsWrites() {
+	next.owner, _ = s.Transaction.(clientTransaction)
+	if len(h.heldSteps) == 0 && !h.replica.HoldsWrites() {
 		next.submit()
-	} else if h.held = append(h.held, next); len(h.held) == 1 {
-		h.After(holdPause, h.submitHeld)
+	} else if h.heldSteps = append(h.heldSteps, next); len(h.heldSteps) == 1 {
+		h.After(splitRetryInterval, h.submitHeldSteps)
 	}
 }
 
-func (t *Primary) submitHeld() {
-	if !t.ended && t.replica.Writable() && t.replica.HoldsWrites() {
-		t.shard.Loop.After(holdPause, t.submitHeld)
+func (t *Primary) submitHeldSteps() {
+	if !t.hasEnded && t.replica.Writable() && t.replica.HoldsWrites() {
+		t.shard.Loop.After(splitRetryInterval, t.submitHeldSteps)
 		return
 	}
-	held := t.held
-	t.held = nil
+	held := t.heldSteps
+	t.heldSteps = nil
 	for _, s := range held {
 		s.submit()
 	}
@@ -59,18 +59,18 @@ func (t *Primary) submitHeld() {
 func (s *step) submit() {
 	h := s.host
 	code := proto.ErrOK
-	if h.outdated() {
+	if h.isOutdated() {
 		code = proto.ErrInvalidState
-		h.shard.later(func() { h.Refresh() })
+		h.shard.schedule(func() { h.Refresh() })
 	} else if s.Kind == txn.Prepare || s.Kind == txn.Decide && len(s.Payload)+len(s.Records) > 0 {
 		code = h.replica.WriteRefusal()
 		s.Err = code
 	}
-	s.after, s.Degraded = h.observed, s.Unblocks && h.replica.LacksMembers() && !plantedbug.Is(txn.IntentsNeedMembers)
+	s.afterTimestamp, s.Degraded = h.observedTimestamp, s.Unblocks && h.replica.LacksMembers() && !plantedbug.Is(txn.IntentsNeedMembers)
 	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
 	var id proto.WriteID
-	if x := s.request; x != nil {
-		call, id = x.caller().call, x.caller().id
+	if x := s.owner; x != nil {
+		call, id = x.base().call, x.base().id
 		if code != proto.ErrOK {
 			h.shard.Replies.Fail(&call, code)
 		}
@@ -79,8 +79,8 @@ func (s *step) submit() {
 		s.End(code)
 		return
 	}
-	if s.Kind == txn.Prepare && len(h.watches) > 0 {
-		h.endWatches(s.Payload)
+	if s.Kind == txn.Prepare && len(h.batchWatches) > 0 {
+		h.invalidateBatchWatches(s.Payload)
 	}
 	h.replica.Writer().Submit(&call, &id, s, false)
 }
@@ -95,13 +95,13 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 	if s.noRoom {
 		return writepath.TaskResult{NoRoom: true}
 	}
-	if s.invalid {
-		if s.request != nil {
+	if s.isInvalid {
+		if s.owner != nil {
 			r.Reply = s.Result
 		}
 		return r
 	}
-	if r.Mutates, r.After = s.Kind == txn.Resolve, s.after; r.Mutates {
+	if r.Mutates, r.After = s.Kind == txn.Resolve, s.afterTimestamp; r.Mutates {
 		r.Access, r.Recovery = crosstag.AccessOf(s.Payload), s.Degraded
 	}
 	const recordOverhead = 64
@@ -111,9 +111,9 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 	if s.Kind == txn.Prepare {
 		r.Records += len(s.Result)
 	}
-	if s.request != nil {
-		s.request.complete(&r)
-		s.request.caller().room.complete(&r)
+	if s.owner != nil {
+		s.owner.fillResult(&r)
+		s.owner.base().room.fillResult(&r)
 	}
 	return r
 }
@@ -121,10 +121,10 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 // evaluateRedis executes a payload of package crosstag, whose writes are effects already.
 func (s *step) evaluateRedis(work *redis.Work) (access *redis.Access) {
 	if s.Kind == txn.Read {
-		if s.Result, access = crosstag.Read(work, s.Payload); !s.host.shard.fits(len(s.Result)) {
+		if s.Result, access = crosstag.Read(work, s.Payload); !s.host.shard.fitsConnection(len(s.Result)) {
 			s.Result = nil
 		}
-		s.invalid = s.Result == nil
+		s.isInvalid = s.Result == nil
 		return access
 	}
 	effects := crosstag.Effects(s.Payload)
@@ -155,7 +155,7 @@ func (s *step) evaluateNative(work *redis.Work, copies *keystore.RawCopies) {
 				work.Stop(errors.Join(engine.ErrCorruption, err))
 			}
 		case txn.Read:
-			if s.Result, ok = stored.ReadAll(s.Payload); !s.host.shard.fits(len(s.Result)) {
+			if s.Result, ok = stored.ReadAll(s.Payload); !s.host.shard.fitsConnection(len(s.Result)) {
 				failure.Outcome, ok = txnwire.MessageTooLarge, false
 			}
 		case txn.Prepare:
@@ -164,19 +164,19 @@ func (s *step) evaluateNative(work *redis.Work, copies *keystore.RawCopies) {
 		case txn.Decide:
 			failure.Key, ok = stored.Write(s.Payload)
 		case txn.Resolve:
-			work.Replay(s.Payload, func(key []byte) bool { return s.host.own.Contains(proto.RawKeyHash(key)) })
+			work.Replay(s.Payload, func(key []byte) bool { return s.host.hashRange.Contains(proto.RawKeyHash(key)) })
 		}
 		return ok && s.Kind != txn.Prepare
 	})
 	s.noRoom = stored.NoRoom
-	if s.invalid = limited || !ok; s.invalid {
+	if s.isInvalid = limited || !ok; s.isInvalid {
 		s.Result = failure.Append(nil)
 	}
 }
 
 // AppendRecords implements writepath.Task.
 func (s *step) AppendRecords(b *engine.BatchBuilder) {
-	if s.invalid {
+	if s.isInvalid {
 		return
 	}
 	for i, r := range s.Records {
@@ -193,45 +193,45 @@ func (s *step) AppendRecords(b *engine.BatchBuilder) {
 
 // End implements writepath.Task.
 func (s *step) End(code proto.ErrCode) {
-	s.code = code
-	if code == proto.ErrOK && s.precedesEvents() {
-		s.host.shard.later(func() { s.host.replica.AfterEvents(func() { s.host.shard.later(s.finish) }) })
+	s.endCode = code
+	if code == proto.ErrOK && s.mustAwaitEvents() {
+		s.host.shard.schedule(func() { s.host.replica.AfterEvents(func() { s.host.shard.schedule(s.finish) }) })
 	} else {
-		s.host.shard.later(s.finish)
+		s.host.shard.schedule(s.finish)
 	}
 }
 
-// precedesEvents reports whether the next notifications of its keys come from another partition.
+// mustAwaitEvents reports whether the next notifications of its keys come from another partition.
 // The home publishes those of the transaction, so that they keep their order. They must follow the
 // earlier ones of each participant, and precede the later ones.
-func (s *step) precedesEvents() bool {
-	x, _ := s.request.(*commands)
+func (s *step) mustAwaitEvents() bool {
+	x, _ := s.owner.(*redisTransaction)
 	handsOver := s.Kind == txn.Prepare && crosstag.Owns(s.Payload) || x != nil && len(x.Result.Events) > 0 && len(s.Records) > 0
 	return handsOver && s.host.replica.FreshEnv().RedisEvents != 0
 }
 
 func (s *step) finish() {
 	h := s.host
-	if x := s.request; x != nil {
-		x.end(s.code == proto.ErrOK && !s.invalid)
+	if x := s.owner; x != nil {
+		x.end(s.endCode == proto.ErrOK && !s.isInvalid)
 	}
 	switch {
-	case s.code == proto.ErrTimeout:
+	case s.endCode == proto.ErrTimeout:
 		s.Done(txn.Unknown)
-	case s.code != proto.ErrOK:
-		if s.code != proto.ErrInvalidState { // the next primary may succeed
-			s.Err = s.code
+	case s.endCode != proto.ErrOK:
+		if s.endCode != proto.ErrInvalidState { // the next primary may succeed
+			s.Err = s.endCode
 		}
 		s.Done(txn.Rejected)
-	case s.invalid:
+	case s.isInvalid:
 		s.Done(txn.Invalid)
 	default:
 		if s.Kind == txn.Read && crosstag.Owns(s.Payload) {
 			crosstag.NoteCompaction(s.Payload, s.Result, h.replica.DroppedExpiry())
 		}
 		s.Done(txn.Executed)
-		if s.Kind == txn.Load && !h.ended && h.Primary.state.Unused() {
-			h.ended = true
+		if s.Kind == txn.Load && !h.hasEnded && h.Primary.state.Unused() {
+			h.hasEnded = true
 			h.replica.DropTransactions()
 		}
 	}

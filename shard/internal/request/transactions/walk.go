@@ -18,26 +18,28 @@ import (
 // if that writes a key that it may return, and then names the key instead of blaming overload.
 
 const (
-	// maxDoubt is the age of an intent from which walks no longer wait for it. It exceeds a failover.
-	maxDoubt = 8 * time.Second
+	// maxDoubtAge is the age of an intent from which walks no longer wait for it. It exceeds a
+	// failover.
+	maxDoubtAge = 8 * time.Second
 	// maxExaminedEffects bounds the work on the loop. A walk waits for a larger intent in any case.
 	maxExaminedEffects = 1 << 20
 	maxNamedKeys       = 3
 	maxNameBytes       = 100
 )
 
-// walk tests whether a read depends on a raw key. nil accepts all keys.
-type walk func(raw []byte) bool
+// keyFilter tests whether a read depends on a raw key. nil accepts all keys.
+type keyFilter func(raw []byte) bool
 
 // needs implements txn.Access.Needs.
-func (w walk) needs(effects []byte) bool {
-	return w == nil || len(effects) > maxExaminedEffects || len(w.names(effects, nil)) > 0
+func (f keyFilter) needs(effects []byte) bool {
+	return f == nil || len(effects) > maxExaminedEffects || len(f.appendKeyNames(effects, nil)) > 0
 }
 
-// names appends the quoted names of the keys that the walk needs, up to one more than are shown.
-func (w walk) names(effects []byte, names []string) []string {
+// appendKeyNames appends the quoted names of the keys that the walk needs, up to one more than are
+// shown.
+func (f keyFilter) appendKeyNames(effects []byte, names []string) []string {
 	keystore.EachEffectKey(effects, func(raw []byte) {
-		if len(names) > maxNamedKeys || len(raw) == 0 || engine.IsRedisUpkeep(raw) || w != nil && !w(raw) {
+		if len(names) > maxNamedKeys || len(raw) == 0 || engine.IsRedisUpkeep(raw) || f != nil && !f(raw) {
 			return
 		}
 		if quoted := fmt.Sprintf("%.*q", maxNameBytes, keystore.KeyOf(raw)); !slices.Contains(names, quoted) {
@@ -49,18 +51,18 @@ func (w walk) names(effects []byte, names []string) []string {
 
 // walkDeadline gives a client the reason in time, and soon even if its timeout is long.
 func (t *Primary) walkDeadline(d *session.Dest, a *txn.Access) int64 {
-	wait := maxDoubt
+	wait := maxDoubtAge
 	for _, doubt := range t.state.Awaited(a) {
-		wait = min(wait, maxDoubt-doubt.Age)
+		wait = min(wait, maxDoubtAge-doubt.Age)
 	}
 	return min(earlyDeadline(d), t.shard.Loop.Recent()+int64(wait))
 }
 
 // explainDoubt answers a walk that has waited in vain, and reports whether it did.
-func (t *Primary) explainDoubt(d session.Dest, req *proto.Request, a *txn.Access, w walk) bool {
+func (t *Primary) explainDoubt(d session.Dest, req *proto.Request, a *txn.Access, filter keyFilter) bool {
 	var names, partitions []string
 	for _, doubt := range t.state.Awaited(a) {
-		names = w.names(doubt.Effects, names)
+		names = filter.appendKeyNames(doubt.Effects, names)
 		home := proto.GPID{App: req.GPID.App, Part: doubt.Partition}.String()
 		if len(partitions) <= maxNamedKeys && !slices.Contains(partitions, home) {
 			partitions = append(partitions, home)
@@ -70,7 +72,7 @@ func (t *Primary) explainDoubt(d session.Dest, req *proto.Request, a *txn.Access
 		return false
 	}
 	reason := fmt.Sprintf("a transaction on %s is in doubt until partition %s answers; see the shell's health",
-		listOf(names), listOf(partitions))
+		formatList(names), formatList(partitions))
 	c, env := session.Call{Dest: d, To: req.ReplyTo()}, t.replica.FreshEnv()
 	buf, mark := t.shard.Replies.Begin(&c)
 	if req.Code == proto.CodeRedisRead {
@@ -82,7 +84,7 @@ func (t *Primary) explainDoubt(d session.Dest, req *proto.Request, a *txn.Access
 	return true
 }
 
-func listOf(items []string) string {
+func formatList(items []string) string {
 	switch {
 	case len(items) == 0:
 		return "a key"

@@ -33,20 +33,20 @@ func NewLane(loops int) *lane.Lane {
 	return lane.New("transactions", loops*2*(sharedWorkers+spareWorkers), math.MaxInt32)
 }
 
-// run calls work and then done. Large work runs in the lane.
-func (t *Primary) run(bytes int, work, done func()) {
+// runBySize calls work and then done. Large work runs in the lane.
+func (t *Primary) runBySize(bytes int, work, done func()) {
 	const largeWork = 32 << 10 // takes up to a millisecond
 	if bytes <= largeWork {
 		work()
 		done()
 		return
 	}
-	t.runInTurn(work, done)
+	t.runWithWorker(work, done)
 }
 
-// runInTurn is runInLane for work that has no worker yet. The memory budget bounds the queue, since
-// a transaction reserves memory before it has any work.
-func (t *Primary) runInTurn(work, done func()) {
+// runWithWorker is runInLane for work that has no worker yet. The memory budget bounds the queue,
+// since a transaction reserves memory before it has any work.
+func (t *Primary) runWithWorker(work, done func()) {
 	s := t.shard
 	job := s.Workers.jobs.Request(t.account, s.Loop.Recent())
 	start := func() {
