@@ -51,7 +51,7 @@ func TestLargeWriteIsEncodedAndDigestedInALane(t *testing.T) {
 			t.Fatalf("%s: the loop has encoded the write", name)
 		}
 		complete := r.w.CompleteUntil()
-		r.work()
+		r.runLaneJobs()
 		r.w.Evaluate()
 		r.Propose()
 		m := r.proposed[0]
@@ -87,11 +87,11 @@ func TestLargeWriteKeepsAPromiseMadeWhileItIsEncoded(t *testing.T) {
 }
 
 func TestLargeWriteOfAnEarlierReignIsEvaluatedAgain(t *testing.T) {
-	d := newDeposable(t)
+	d := newDeposableReplica(t)
 	m := proto.CheckAndSetRequest{HashKey: []byte("k"), CheckType: proto.CheckNotExist, SetValue: largeValue}
 	d.w.Write(new(session.Call), proto.CodeCheckAndSet, m.AppendArgs(nil))
 	d.w.Evaluate()
-	d.work()
+	d.runLaneJobs()
 	d.reign++
 	d.storeCounter("other")
 	if got := d.finalCounter(); got != "other" {

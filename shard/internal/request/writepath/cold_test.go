@@ -11,16 +11,16 @@ import (
 	"pegasus/shard/internal/request/session"
 )
 
-// deposable is a replica whose store has no record in memory, and that can lose its role.
-type deposable struct {
+// deposableReplica is a replica whose store has no record in memory, and that can lose its role.
+type deposableReplica struct {
 	*replica
 	reign int
 }
 
-func (d *deposable) Reign() int { return d.reign }
+func (d *deposableReplica) Reign() int { return d.reign }
 
-func newDeposable(t *testing.T) *deposable {
-	d := &deposable{replica: newReplica(t, rand.New(rand.NewPCG(1, 1)))}
+func newDeposableReplica(t *testing.T) *deposableReplica {
+	d := &deposableReplica{replica: newReplica(t, rand.New(rand.NewPCG(1, 1)))}
 	d.store.Store = mem.New(mem.Options{WouldBlock: func([]byte) bool { return true }})
 	d.w.Replica = d
 	return d
@@ -37,7 +37,7 @@ var increments = map[proto.Code][]byte{
 }
 
 // storeCounter writes to the store directly, as the mutation of another primary does.
-func (d *deposable) storeCounter(value string) {
+func (d *deposableReplica) storeCounter(value string) {
 	var b engine.BatchBuilder
 	b.Put(counterKey, 0, 1, []byte(value))
 	if err := d.store.Apply(d.store.AppliedDecree()+1, b.Bytes()); err != nil {
@@ -46,14 +46,14 @@ func (d *deposable) storeCounter(value string) {
 }
 
 // finalCounter completes all writes and returns the counter.
-func (d *deposable) finalCounter() string {
+func (d *deposableReplica) finalCounter() string {
 	for turn := 0; !d.w.Quiet(); turn++ {
 		if turn == 100 {
 			d.t.Fatal("the write makes no progress")
 		}
 		d.w.Evaluate()
 		d.Propose()
-		d.work()
+		d.runLaneJobs()
 		for len(d.proposed) > 0 {
 			d.commit()
 		}
@@ -71,7 +71,7 @@ func (d *deposable) finalCounter() string {
 // A record that was read before another primary changed it must be read again.
 func TestStorageReadOfAnEarlierReignIsDiscarded(t *testing.T) {
 	for code, args := range increments {
-		d := newDeposable(t)
+		d := newDeposableReplica(t)
 		d.storeCounter("10")
 		d.w.Write(new(session.Call), code, args)
 		d.w.Evaluate()
@@ -89,12 +89,12 @@ func TestStorageReadOfAnEarlierReignIsDiscarded(t *testing.T) {
 
 func TestStorageReadOutlivesItsRefusedWrite(t *testing.T) {
 	for code, args := range increments {
-		d := newDeposable(t)
+		d := newDeposableReplica(t)
 		d.storeCounter("10")
 		d.w.Write(new(session.Call), code, args)
 		d.w.Evaluate()
 		d.w.Queue.Drop(1)
-		d.work()
+		d.runLaneJobs()
 		d.w.Write(new(session.Call), code, args)
 		if got := d.finalCounter(); got != "11" {
 			t.Errorf("%v: the counter is %s, want 11", code, got)

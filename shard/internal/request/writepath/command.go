@@ -22,11 +22,12 @@ import (
 const (
 	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
 	commandBudget = 3000
-	// mostRecords limits the records that a write command may visit, because later writes wait.
-	mostRecords = keystore.MaxRecords
-	// mostTracked is the number of records above which a command's writes are not indexed in the
-	// overlay, which would hold the loop. Later commands wait for their commit instead.
-	mostTracked = 2000
+	// maxVisitedRecords limits the records that a write command may visit, because later writes
+	// wait.
+	maxVisitedRecords = keystore.MaxRecords
+	// maxTrackedRecords is the number of records above which a command's writes are not indexed in
+	// the overlay, which would hold the loop. Later commands wait for their commit instead.
+	maxTrackedRecords = 2000
 )
 
 // Keys implements keystore.Flight.
@@ -42,7 +43,7 @@ func (w *Window) Keys() *keystore.KeyIndex {
 func (w *Writer) prefetchCommand(q *Queued, gets *engine.GetBatch) int {
 	at := gets.Len()
 	w.Shard.lastKey = redis.Reads(w.Queue.Args(q), w.Shard.lastKey, &w.Shard.work, func(key []byte) { gets.Add(key) })
-	q.until = gets.Len()
+	q.prefetchEnd = gets.Len()
 	return at
 }
 
@@ -55,7 +56,7 @@ func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err 
 		return nil, true
 	}
 	work := w.workOnLoop()
-	work.Looked, work.From, work.To = gets, at, q.until
+	work.Looked, work.From, work.To = gets, at, q.prefetchEnd
 	work.Evaluate(&req)
 	if w.Shard.isLarge(work.Size()) {
 		work.LeaveLoop()
@@ -79,10 +80,10 @@ func (w *Writer) workOnLoop() *redis.Work {
 
 // endOnLoop reports whether that evaluation has a result, and creates its job if it was blocked.
 func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
-	w.Shard.spent += work.Spent
+	w.Shard.spentMicros += work.Spent
 	if work.Blocked {
-		q.command = &commandJob{writer: w, heavy: work.Long, code: q.Code}
-		q.command.work.Repeat(work)
+		q.job = &evaluationJob{writer: w, isHeavy: work.Long, code: q.Code}
+		q.job.work.Repeat(work)
 		return nil, false
 	}
 	return work.Err, work.Err == nil
@@ -90,7 +91,7 @@ func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
 
 // addCommand appends the results of an evaluation to the mutation of this turn. e and result are
 // its records and its reply, if a lane has encoded them.
-func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest, e *encoded, result []byte) {
+func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest, e *encodedRecords, result []byte) {
 	if size := work.Size(); size > w.Shard.MaxMutation && !w.Replica.Fits(size) {
 		work.Refuse(redis.TooLarge)
 		e, result = nil, nil
@@ -105,7 +106,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	if skipped := work.Skipped(); skipped != nil {
 		w.Replica.Skipped(skipped)
 	}
-	answer, events := rrdb.CommandReply(reply(work)), work.TakeEvents()
+	answer, events := rrdb.CommandReply(takeReply(work)), work.TakeEvents()
 	if result != nil {
 		answer.Prepare(result)
 	}
@@ -117,11 +118,11 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 			if access != nil {
 				w.Replica.TrackReads(access)
 			}
-			w.noteLocal(q, &answer)
+			w.noteLocalReceipt(q, &answer)
 			return
 		}
 	}
-	m, env := w.begin(work.Size() + answer.ValueLen())
+	m, env := w.beginWrite(work.Size() + answer.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
 	if e != nil {
@@ -134,106 +135,106 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 		work.Flush(&m.Builder)
 	}
 	id := &q.ID
-	if local && !w.orphaned { // add decides about an orphan by its ID
+	if local && !w.followsRejection { // addOp decides about such a write by its ID
 		id = &noID
-		w.noteLocal(q, &answer)
+		w.noteLocalReceipt(q, &answer)
 	}
-	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
+	if op := w.addOp(m, &q.Call, id, off, answer, nil); op != nil {
 		op.Events, op.Waiter, op.Access = events, req.Waiter, access
 		op.keepsWatches = !work.Modifies()
 		m.keepExcerpt(op, req)
-		w.rely(m, q, work.LiveUntil())
+		w.addDependencies(m, q, work.LiveUntil())
 		w.supersede(m, op)
 	}
 }
 
-// replies interns the most frequent replies, so that they need no allocation.
-var replies = map[string][]byte{}
+// internedReplies interns the most frequent replies, so that they need no allocation.
+var internedReplies = map[string][]byte{}
 
 func init() {
 	for _, r := range []string{"+OK\r\n", ":0\r\n", ":1\r\n", ":2\r\n", "$-1\r\n", "_\r\n"} {
-		replies[r] = []byte(r)
+		internedReplies[r] = []byte(r)
 	}
 }
 
-func reply(work *redis.Work) []byte {
+func takeReply(work *redis.Work) []byte {
 	b := work.Out.B
 	if largebuf.Is(b) {
 		work.Out.B = nil
 		return b
 	}
-	if r, ok := replies[string(b)]; ok {
+	if r, ok := internedReplies[string(b)]; ok {
 		return r
 	}
 	return bytes.Clone(b)
 }
 
-// commandJob evaluates the command at the head of a queue in a lane.
-type commandJob struct {
-	writer    *Writer
-	heavy     bool
-	code      proto.Code
-	args      []byte
-	request   proto.RedisRequest // of a REDIS_WRITE
-	reception reception          // of a DUPLICATE
-	native    redis.NativeWrite  // of any other write
-	copies    keystore.RawCopies
-	env       rrdb.Env
-	work      redis.Work
-	reign     int
-	evaluated bool
-	withdrawn bool
-	until     int64 // deadline of its write
+// evaluationJob evaluates the command at the head of a queue in a lane.
+type evaluationJob struct {
+	writer      *Writer
+	isHeavy     bool
+	code        proto.Code
+	args        []byte
+	request     proto.RedisRequest  // of a REDIS_WRITE
+	duplicate   duplicateEvaluation // of a DUPLICATE
+	native      redis.NativeWrite   // of any other write
+	copies      keystore.RawCopies
+	env         rrdb.Env
+	work        redis.Work
+	reign       int
+	isEvaluated bool
+	wasShed     bool
+	deadline    int64 // deadline of its write
 
-	store  engine.Store
-	relied []reliance // as if its keys expired right after the evaluation's time
-	readAt int64      // the latest time by which a read has judged those keys since then
+	store          engine.Store
+	dependencies   []expiryDependency // as if its keys expired right after the evaluation's time
+	latestReadTime int64              // the latest time by which a read has judged those keys since then
 
 	task       Task
 	taskResult TaskResult
 
-	plain      bool // a large native write that needs no Redis keys
-	identified bool // its write has an ID
-	encoded    encoded
-	result     []byte // see prepareResult
+	isPlain      bool // a large native write that needs no Redis keys
+	hasID        bool // its write has an ID
+	encoded      encodedRecords
+	encodedReply []byte // see encodeLargeReply
 }
 
 // evaluateOffLoop starts the job of the head of the queue, once no mutation is in flight.
 func (w *Writer) evaluateOffLoop() {
-	w.Queue.Unresolve() // the mutations in flight will invalidate earlier reads
+	w.Queue.discardReads() // the mutations in flight will invalidate earlier reads
 	if !w.Empty() {
-		w.Queue.Calm = true
+		w.Queue.awaitsEmptyWindow = true
 		return
 	}
 	q := w.Queue.At(0)
-	j := q.command
+	j := q.job
 	j.args, j.copies = w.Queue.stableArgs(q), w.copies
 	if j.code == proto.CodeRedisWrite {
 		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
 	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
-	j.reception.newest, j.until = w.newest, q.Call.Until
-	j.store, j.relied = w.Replica.Store(), w.appendReliance(nil, q, j.env.Now()+1)
+	j.duplicate.maxRecordTimestamp, j.deadline = w.maxRecordTimestamp, q.Call.Until
+	j.store, j.dependencies = w.Replica.Store(), w.appendDependencies(nil, q, j.env.Now()+1)
 	j.work.Env, j.work.Store = &j.env, j.store
-	j.work.Tier, j.work.MaxRecords = engine.TierAll, mostRecords
-	j.identified = !q.ID.IsZero()
+	j.work.Tier, j.work.MaxRecords = engine.TierAll, maxVisitedRecords
+	j.hasID = !q.ID.IsZero()
 	if j.code != proto.CodeDuplicate {
-		j.encoded.stamp = w.Stamp()
+		j.encoded.timestamp = w.Stamp()
 	}
-	w.Queue.Reading, w.relies = true, true
+	w.Queue.Reading, w.mayHoldReads = true, true
 	w.Shard.ColdReads++
 	w.Shard.Lane(j)
 }
 
-// finishCommand takes the results of the head of the queue, if a lane has evaluated it. It reports
+// finishJob takes the results of the head of the queue, if a lane has evaluated it. It reports
 // whether the evaluation of the queue ends for this turn.
-func (w *Writer) finishCommand() (stop bool) {
+func (w *Writer) finishJob() (stop bool) {
 	q := w.Queue.At(0)
-	j := q.command
-	if j == nil || !j.evaluated {
+	j := q.job
+	if j == nil || !j.isEvaluated {
 		return false
 	}
-	q.command = nil
+	q.job = nil
 	if j.reign != w.Replica.Reign() {
 		return false // another primary may have written meanwhile
 	}
@@ -242,26 +243,26 @@ func (w *Writer) finishCommand() (stop bool) {
 		w.Replica.StoreFailed(err)
 		return true
 	}
-	if j.code != proto.CodeDuplicate && w.outlived(j) {
+	if j.code != proto.CodeDuplicate && w.expiryWasObserved(j) {
 		q.holdsReads = true
 		return false // it is evaluated again
 	}
-	e := w.usable(j)
-	if j.plain && e == nil {
+	e := w.usableRecords(j)
+	if j.isPlain && e == nil {
 		return false // it is encoded again
 	}
-	large := (j.work.Writes() > mostTracked || e != nil && e.builder.Count() > mostTracked) && w.Empty()
+	large := (j.work.Writes() > maxTrackedRecords || e != nil && e.builder.Count() > maxTrackedRecords) && w.Empty()
 	if large && w.Tracked() {
 		w.Untrack()
 	}
 	switch {
 	case j.task != nil:
-		w.addTask(q, &j.work, j.taskResult, false, e, j.result)
+		w.addTask(q, &j.work, j.taskResult, false, e, j.encodedReply)
 	case j.code == proto.CodeRedisWrite:
-		w.addCommand(q, &j.work, &j.request, e, j.result)
+		w.addCommand(q, &j.work, &j.request, e, j.encodedReply)
 	case j.code == proto.CodeDuplicate:
-		w.addReception(q, &j.work, &j.reception)
-	case j.plain:
+		w.addDuplicate(q, &j.work, &j.duplicate)
+	case j.isPlain:
 		w.addPlain(q, j)
 	default:
 		if e != nil {
@@ -270,43 +271,43 @@ func (w *Writer) finishCommand() (stop bool) {
 		w.addNative(q, &j.work, &j.native, e)
 	}
 	w.Queue.Drop(1)
-	w.Queue.Calm = large && !w.Empty()
-	return w.Queue.Calm || w.Queue.Len() == 0
+	w.Queue.awaitsEmptyWindow = large && !w.Empty()
+	return w.Queue.awaitsEmptyWindow || w.Queue.Len() == 0
 }
 
 // Flow implements readlane.Owned.
-func (j *commandJob) Flow() *fairshare.Flow { return j.writer.Flow }
+func (j *evaluationJob) Flow() *fairshare.Flow { return j.writer.Flow }
 
 // Heavy implements readlane.Heavy.
-func (j *commandJob) Heavy() bool { return j.heavy }
+func (j *evaluationJob) Heavy() bool { return j.isHeavy }
 
 // Hold and the following methods implement readlane.Job.
-func (j *commandJob) Hold() { j.writer.Replica.Hold() }
+func (j *evaluationJob) Hold() { j.writer.Replica.Hold() }
 
 // Release ends what Hold began.
-func (j *commandJob) Release() { j.writer.Replica.Release() }
+func (j *evaluationJob) Release() { j.writer.Replica.Release() }
 
 // Run evaluates in the lane.
-func (j *commandJob) Run(limit time.Duration) bool {
+func (j *evaluationJob) Run(limit time.Duration) bool {
 	isLarge := j.writer.Shard.isLarge
 	switch {
 	case j.task != nil:
 		j.runTask()
 	case j.code == proto.CodeRedisWrite:
-		j.work.Trial = limit > 0 && !j.heavy
+		j.work.Trial = limit > 0 && !j.isHeavy
 		j.work.Evaluate(&j.request)
 		if j.work.Trial && j.work.Blocked {
-			j.heavy = true
+			j.isHeavy = true
 			j.work.Repeat(&j.work)
 			return false
 		}
-		j.prepareResult()
+		j.encodeLargeReply()
 		if j.work.Err == nil && isLarge(j.work.Size()) {
 			j.encode(j.work.Size()+min(len(j.work.Out.B), receipt.MaxReply), j.work.Flush)
 		}
 	case j.code == proto.CodeDuplicate:
-		j.reception.evaluate(&j.work, j.args)
-	case j.plain:
+		j.duplicate.evaluate(&j.work, j.args)
+	case j.isPlain:
 		j.evaluatePlain()
 	default:
 		j.native.Evaluate(&j.work, j.code, j.args, &j.copies)
@@ -318,8 +319,8 @@ func (j *commandJob) Run(limit time.Duration) bool {
 }
 
 // Finish resumes the queue.
-func (j *commandJob) Finish() (bytes int) {
-	j.evaluated = true
+func (j *evaluationJob) Finish() (bytes int) {
+	j.isEvaluated = true
 	j.writer.Queue.Reading = false
 	j.writer.Replica.Pending()
 	return 0
@@ -327,33 +328,33 @@ func (j *commandJob) Finish() (bytes int) {
 
 // Bytes and the following methods implement readlane.Sheddable. The queue has reserved the memory
 // of the write, and also counts it if it is shed.
-func (j *commandJob) Bytes() int { return 0 }
+func (j *evaluationJob) Bytes() int { return 0 }
 
 // Continues is true, because the write has waited in its partition's queue.
-func (j *commandJob) Continues() bool { return true }
+func (j *evaluationJob) Continues() bool { return true }
 
 // Obsolete reports whether the write has expired.
-func (j *commandJob) Obsolete(now int64) (fairshare.Reason, bool) {
-	return fairshare.Expired, j.until != 0 && now > j.until
+func (j *evaluationJob) Obsolete(now int64) (fairshare.Reason, bool) {
+	return fairshare.Expired, j.deadline != 0 && now > j.deadline
 }
 
 // CountShed returns the write to its queue, which sheds it in order with the later writes.
-func (j *commandJob) CountShed(fairshare.Reason) { j.withdrawn = true }
+func (j *evaluationJob) CountShed(fairshare.Reason) { j.wasShed = true }
 
 // Refuse fails the queue, unless only its head has expired.
-func (j *commandJob) Refuse(code proto.ErrCode) {
+func (j *evaluationJob) Refuse(code proto.ErrCode) {
 	w := j.writer
 	w.Queue.Reading = false
-	if !j.withdrawn {
+	if !j.wasShed {
 		w.FailQueue(code)
 		return
 	}
-	w.Queue.expireBy(j.until)
+	w.Queue.noteDeadline(j.deadline)
 	w.Replica.Pending()
 }
 
 // Drop has nothing to release.
-func (j *commandJob) Drop() {}
+func (j *evaluationJob) Drop() {}
 
 // yield suspends the queue until its table has time on the loop again.
 func (w *Writer) yield(served bool) {

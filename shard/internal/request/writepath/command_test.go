@@ -43,7 +43,7 @@ func (r *replica) finish() (turns int) {
 	for ; !r.w.Quiet(); turns++ {
 		r.w.Evaluate()
 		r.Propose()
-		r.work()
+		r.runLaneJobs()
 		for len(r.proposed) > 0 {
 			r.commit()
 		}
@@ -74,7 +74,7 @@ func TestLongCommandLeavesTheLoopAndKeepsItsPlace(t *testing.T) {
 	if len(r.lane) != 1 || !r.lane[0].(readlane.Heavy).Heavy() {
 		t.Fatal("the command was not handed to the lane for heavy jobs")
 	}
-	r.work()
+	r.runLaneJobs()
 	r.w.Evaluate()
 	if r.w.Queue.Len() != 1 || r.w.Tracked() {
 		t.Errorf("%d writes wait for the long one; its records are indexed: %v", r.w.Queue.Len(), r.w.Tracked())
@@ -99,7 +99,7 @@ func TestWriteThatTheLogCannotTakeIsRefusedAlone(t *testing.T) {
 	r := newWarmReplica(t)
 	r.send(append([]string{"sadd", strings.Repeat("k", 60_000)}, numbers(300)...)...)
 	r.w.Evaluate()
-	r.work()
+	r.runLaneJobs()
 	r.w.Evaluate()
 	if r.w.Current == nil || len(r.w.Current.Ops) != 1 || r.w.Current.Builder.Count() > 0 {
 		t.Errorf("the mutation is %+v, want an answer without records", r.w.Current)

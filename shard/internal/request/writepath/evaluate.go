@@ -26,21 +26,21 @@ func ReadFailure(err error) proto.ErrCode {
 // Evaluate evaluates queued writes in order until one of them needs a record that is not in memory.
 func (w *Writer) Evaluate() {
 	w.shedExpired()
-	if w.Queue.Reading || w.Queue.Len() == 0 || w.Queue.Calm && !w.Empty() {
+	if w.Queue.Reading || w.Queue.Len() == 0 || w.Queue.awaitsEmptyWindow && !w.Empty() {
 		return
 	}
-	w.Queue.Calm = false
+	w.Queue.awaitsEmptyWindow = false
 	if ready, refusal := w.Replica.Evaluable(); !ready {
 		if refusal != proto.ErrOK {
 			w.FailQueue(refusal)
 		}
 		return
 	}
-	if w.finishCommand() || w.saturated() {
+	if w.finishJob() || w.isSaturated() {
 		return
 	}
-	if w.unfenced && !w.Fence() {
-		w.Queue.Calm = true
+	if w.needsFence && !w.Fence() {
+		w.Queue.awaitsEmptyWindow = true
 		return
 	}
 	credit := w.Flow.Credit()
@@ -49,23 +49,23 @@ func (w *Writer) Evaluate() {
 		return
 	}
 	gets := &w.Shard.gets
-	w.Shard.spent = 0
+	w.Shard.spentMicros = 0
 	for at := 0; at < w.Queue.Len(); {
-		index := w.prefetchFrom(at, gets)
-		for k, slot := range index {
-			if time.Duration(w.Shard.spent)*time.Microsecond > credit {
+		slots := w.prefetchFrom(at, gets)
+		for k, slot := range slots {
+			if time.Duration(w.Shard.spentMicros)*time.Microsecond > credit {
 				w.Queue.Drop(at + k)
-				w.Queue.Unresolve()
+				w.Queue.discardReads()
 				w.yield(true)
 				return
 			}
-			if w.saturated() {
+			if w.isSaturated() {
 				w.Queue.Drop(at + k)
-				w.Queue.Unresolve()
+				w.Queue.discardReads()
 				return
 			}
 			q := w.Queue.At(at + k)
-			if slot != keyPlain || w.receivesKeys(q.Code) || w.meetsRedisKeys(q.Code) {
+			if slot != slotPlain || w.duplicatesRedisKeys(q.Code) || w.meetsRedisKeys(q.Code) {
 				w.Track()
 			}
 			err, done := w.evaluateQueued(q, gets, slot)
@@ -74,17 +74,17 @@ func (w *Writer) Evaluate() {
 			}
 			// Evaluated writes leave the queue first: the rest may be rejected at once.
 			w.Queue.Drop(at + k)
-			if err == nil && w.Queue.At(0).command != nil {
+			if err == nil && w.Queue.At(0).job != nil {
 				w.evaluateOffLoop()
 			} else if err == nil {
-				w.readForQueue(index[k:])
+				w.readForQueue(slots[k:])
 			} else {
 				w.FailQueue(ReadFailure(err))
 				w.Replica.StoreFailed(err)
 			}
 			return
 		}
-		at += len(index)
+		at += len(slots)
 	}
 	w.Queue.Drop(w.Queue.Len())
 	gets.Trim()
@@ -94,17 +94,17 @@ func (w *Writer) Evaluate() {
 // returns the result of prefetch for each write.
 func (w *Writer) prefetchFrom(at int, gets *engine.GetBatch) []int {
 	gets.Reset()
-	index, most := w.Shard.index[:0], maxPrefetch
+	slots, limit := w.Shard.prefetchSlots[:0], maxPrefetch
 	if w.Flow.Restricted() { // few of its writes fit into a turn
-		most /= 16
+		limit /= 16
 	}
 	bulk := false
-	for i := at; i < w.Queue.Len() && len(index) < most; i++ {
+	for i := at; i < w.Queue.Len() && len(slots) < limit; i++ {
 		q := w.Queue.At(i)
 		bulk = bulk || rrdb.HasSeveral(q.Code)
-		index = append(index, w.prefetch(q, gets))
+		slots = append(slots, w.prefetch(q, gets))
 	}
-	w.Shard.index, w.Shard.lastKey = index, nil
+	w.Shard.prefetchSlots, w.Shard.lastKey = slots, nil
 	switch {
 	case gets.Len() == 0:
 	case bulk: // the records of loads and other clusters would only displace rows
@@ -112,14 +112,14 @@ func (w *Writer) prefetchFrom(at int, gets *engine.GetBatch) []int {
 	default:
 		w.Replica.Cached(w.Replica.Store()).MultiGet(gets, engine.TierCache)
 	}
-	return index
+	return slots
 }
 
 const (
-	keyInvalid  = -1 // the arguments do not decode
-	keyNone     = -4 // the request is invalid whatever the record holds
-	keyResolved = -2 // the lane has read the record already
-	keyPlain    = -3 // needs no record
+	slotMalformed   = -1 // the arguments do not decode
+	slotNoKey       = -4 // the request is invalid whatever the record holds
+	slotAlreadyRead = -2 // the lane has read the record already
+	slotPlain       = -3 // needs no record
 )
 
 // atomicKey returns the raw key of the record that q reads, valid until the next call on this loop.
@@ -131,16 +131,16 @@ func (w *Writer) atomicKey(q *Queued) ([]byte, error) {
 	return key, err
 }
 
-// prefetch adds the record that q reads to the batch and returns its index there, or one of the key
-// constants.
+// prefetch adds the record that q reads to the batch and returns its index there, or one of the
+// slot constants.
 func (w *Writer) prefetch(q *Queued, gets *engine.GetBatch) int {
 	switch {
 	case q.task != nil:
-		return keyNone
-	case !q.Code.IsAtomic() && !rrdb.HasSeveral(q.Code), w.receivesKeys(q.Code):
-		return keyPlain
-	case q.Resolved:
-		return keyResolved
+		return slotNoKey
+	case !q.Code.IsAtomic() && !rrdb.HasSeveral(q.Code), w.duplicatesRedisKeys(q.Code):
+		return slotPlain
+	case q.WasRead:
+		return slotAlreadyRead
 	case q.Code == proto.CodeRedisWrite:
 		return w.prefetchCommand(q, gets)
 	case rrdb.HasSeveral(q.Code):
@@ -152,10 +152,10 @@ func (w *Writer) prefetch(q *Queued, gets *engine.GetBatch) int {
 	}
 	key, err := w.atomicKey(q)
 	if err != nil {
-		return keyInvalid
+		return slotMalformed
 	}
 	if len(key) == 0 {
-		return keyNone
+		return slotNoKey
 	}
 	return gets.Add(key)
 }
@@ -165,36 +165,36 @@ func needsStorage(gets *engine.GetBatch, at int) bool { return gets.Outcome(at) 
 // evaluateQueued runs one queued write. done is false if its record must first be read from
 // storage, or if the read failed with err.
 func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
-	if !w.admits(q) {
+	if !w.checkQueuedReceipt(q) {
 		q.endTask(proto.ErrTryAgain)
 		return nil, true
 	}
-	if q.command != nil {
+	if q.job != nil {
 		return nil, false
 	}
 	if q.task != nil {
 		return w.evaluateTask(q)
 	}
-	if w.receivesKeys(q.Code) {
-		return w.evaluateReception(q)
+	if w.duplicatesRedisKeys(q.Code) {
+		return w.evaluateDuplicate(q)
 	}
 	if w.meetsRedisKeys(q.Code) {
 		return w.evaluateNative(q, gets, at)
 	}
 	args := w.Queue.Args(q)
 	if w.Shard.isLarge(len(args)) && q.Code != proto.CodeRedisWrite && !rrdb.HasSeveral(q.Code) {
-		q.command = &commandJob{writer: w, heavy: true, plain: true, code: q.Code}
+		q.job = &evaluationJob{writer: w, isHeavy: true, isPlain: true, code: q.Code}
 		return nil, false
 	}
 	switch at {
-	case keyPlain:
-		w.encode(&q.Call, q.Code, &q.ID, args)
+	case slotPlain:
+		w.encodePlain(&q.Call, q.Code, &q.ID, args)
 		return nil, true
-	case keyInvalid:
+	case slotMalformed:
 		w.Shard.Replies.Silence(&q.Call.Dest)
 		return nil, true
-	case keyNone:
-		w.evaluate(q, args, engine.NotFound, nil)
+	case slotNoKey:
+		w.evaluateAtomic(q, args, engine.NotFound, nil)
 		return nil, true
 	}
 	if q.Code == proto.CodeRedisWrite {
@@ -214,7 +214,7 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 	key, err := w.atomicKey(q)
 	invariant.Assertf(err == nil, "a key that was decoded before no longer decodes: %v", err)
 	if outcome, value, ok := w.Look(key); ok {
-		w.evaluate(q, args, outcome, value)
+		w.evaluateAtomic(q, args, outcome, value)
 		return nil, true
 	}
 	outcome, value, err := q.Outcome, q.Value, q.Err
@@ -227,7 +227,7 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 	case engine.Failed:
 		return err, false
 	default:
-		w.evaluate(q, args, outcome, value)
+		w.evaluateAtomic(q, args, outcome, value)
 		return nil, true
 	}
 }

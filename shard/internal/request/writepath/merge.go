@@ -11,7 +11,7 @@ import (
 // Merge accepts a DUPLICATE: writes of another cluster, with the timestamp of the earliest. Writes
 // that are newer than all stored records need no comparison, unless they may meet Redis keys.
 func (w *Writer) Merge(c *session.Call, args []byte, earliest int64) {
-	if w.Queue.Len() == 0 && !w.Queue.paused && earliest > w.newest && !w.receivesKeys(proto.CodeDuplicate) {
+	if w.Queue.Len() == 0 && !w.Queue.paused && earliest > w.maxRecordTimestamp && !w.duplicatesRedisKeys(proto.CodeDuplicate) {
 		w.merge(c, args, nil)
 		return
 	}
@@ -22,17 +22,17 @@ func (w *Writer) Merge(c *session.Call, args []byte, earliest int64) {
 // timestamp becomes later than all of them, and so do the timestamps of subsequent local writes,
 // also under the next primary.
 func (w *Writer) merge(c *session.Call, args []byte, stored []uint64) {
-	w.mergeInto(w.mutation(len(args)), c, args, stored)
+	w.mergeInto(w.mutationWithRoom(len(args)), c, args, stored)
 }
 
 func (w *Writer) mergeInto(m *Mutation, c *session.Call, args []byte, stored []uint64) {
 	off := m.Builder.Len()
 	reply, latest, err := rrdb.Merge(&m.Builder, w.Replica.FreshEnv(), args, stored)
-	w.newest = max(w.newest, latest)
-	w.others = w.newest
+	w.maxRecordTimestamp = max(w.maxRecordTimestamp, latest)
+	w.maxNonLoadTimestamp = w.maxRecordTimestamp
 	m.Timestamp = max(m.Timestamp, latest+1)
-	w.last = max(w.last, m.Timestamp)
-	w.add(m, c, &noID, off, reply, err)
+	w.lastTimestamp = max(w.lastTimestamp, m.Timestamp)
+	w.addOp(m, c, &noID, off, reply, err)
 }
 
 // resolveTimetags finds the stored timetags of the records of a queued multi-record write. Their
@@ -41,7 +41,7 @@ func (w *Writer) mergeInto(m *Mutation, c *session.Call, args []byte, stored []u
 func (w *Writer) resolveTimetags(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
 	s, env := w.Shard, w.Replica.FreshEnv()
 	s.timetags = s.timetags[:0]
-	if q.Resolved && q.Err != nil {
+	if q.WasRead && q.Err != nil {
 		return q.Err, false
 	}
 	r := rrdb.ReadSeveral(q.Code, w.Queue.Args(q))
@@ -49,7 +49,7 @@ func (w *Writer) resolveTimetags(q *Queued, gets *engine.GetBatch, at int) (err 
 		outcome, value, ok := w.Look(r.Record().Key)
 		switch {
 		case ok:
-		case q.Resolved:
+		case q.WasRead:
 			s.timetags = append(s.timetags, q.Timetags[i])
 			continue
 		default:
@@ -66,44 +66,44 @@ func (w *Writer) resolveTimetags(q *Queued, gets *engine.GetBatch, at int) (err 
 	return nil, true
 }
 
-// receivesKeys reports whether a write is a DUPLICATE that may conflict with Redis keys. It is then
-// evaluated like a Redis command.
-func (w *Writer) receivesKeys(code proto.Code) bool {
+// duplicatesRedisKeys reports whether a write is a DUPLICATE that may conflict with Redis keys. It
+// is then evaluated like a Redis command.
+func (w *Writer) duplicatesRedisKeys(code proto.Code) bool {
 	return code == proto.CodeDuplicate && w.Replica.FreshEnv().RedisHeads
 }
 
-// reception is the evaluation of such a DUPLICATE; see keystore.Tx.Receive.
-type reception struct {
-	newest int64
-	stored []uint64
-	ready  bool
+// duplicateEvaluation is the evaluation of such a DUPLICATE; see keystore.Tx.Receive.
+type duplicateEvaluation struct {
+	maxRecordTimestamp int64
+	storedTimetags     []uint64
+	ready              bool
 }
 
-func (r *reception) evaluate(work *redis.Work, args []byte) {
-	r.stored, r.ready = work.Receive(args, r.newest)
+func (r *duplicateEvaluation) evaluate(work *redis.Work, args []byte) {
+	r.storedTimetags, r.ready = work.Receive(args, r.maxRecordTimestamp)
 }
 
-// evaluateReception is evaluateCommand for a DUPLICATE.
-func (w *Writer) evaluateReception(q *Queued) (err error, done bool) {
-	work, r := w.workOnLoop(), reception{newest: w.newest}
+// evaluateDuplicate is evaluateCommand for a DUPLICATE.
+func (w *Writer) evaluateDuplicate(q *Queued) (err error, done bool) {
+	work, r := w.workOnLoop(), duplicateEvaluation{maxRecordTimestamp: w.maxRecordTimestamp}
 	work.Looked, work.From, work.To = nil, 0, 0
 	r.evaluate(work, w.Queue.Args(q))
 	if err, done = w.endOnLoop(q, work); done {
-		w.addReception(q, work, &r)
+		w.addDuplicate(q, work, &r)
 	}
 	return err, done
 }
 
-// addReception is addCommand for a DUPLICATE.
-func (w *Writer) addReception(q *Queued, work *redis.Work, r *reception) {
+// addDuplicate is addCommand for a DUPLICATE.
+func (w *Writer) addDuplicate(q *Queued, work *redis.Work, r *duplicateEvaluation) {
 	args := w.Queue.Args(q)
-	m := w.mutation(len(args) + work.Size())
+	m := w.mutationWithRoom(len(args) + work.Size())
 	if !work.Idle() {
-		_, work.Env = w.begin(0)
+		_, work.Env = w.beginWrite(0)
 		off := m.Builder.Len()
 		work.Flush(&m.Builder)
 		noClient := session.Call{Dest: session.Dest{Shard: q.Call.Dest.Shard, At: q.Call.Dest.At}, To: proto.ReplyTo{Code: proto.CodeRedisWrite}}
-		w.add(m, &noClient, &noID, off, rrdb.CommandReply(nil), nil)
+		w.addOp(m, &noClient, &noID, off, rrdb.CommandReply(nil), nil)
 	}
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
@@ -112,5 +112,5 @@ func (w *Writer) addReception(q *Queued, work *redis.Work, r *reception) {
 		w.Shard.Replies.Fail(&q.Call, proto.ErrBusy)
 		return
 	}
-	w.mergeInto(m, &q.Call, args, r.stored)
+	w.mergeInto(m, &q.Call, args, r.storedTimetags)
 }

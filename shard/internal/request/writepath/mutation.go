@@ -1,6 +1,6 @@
-// Package writepath is the write path of a partition, from the request to the reply: the mutation that
-// the current turn builds, the mutations in consensus, and the state of the records once all of
-// them are applied.
+// Package writepath is the write path of a partition, from the request to the reply: the mutation
+// that the current turn builds, the mutations in consensus, and the state of the records once all
+// of them are applied.
 package writepath
 
 import (
@@ -33,18 +33,18 @@ type Mutation struct {
 	// evaluated by then, and all later ones since.
 	Time int64
 
-	liveUntil int64 // the earliest of relied; 0: there is none
-	relied    []reliance
+	liveUntil    int64 // the earliest of dependencies; 0: there is none
+	dependencies []expiryDependency
 
 	tasks      []Task
 	excerpts   []byte // the beginnings of its Redis commands
-	superseded superseded
+	superseded supersededRecords
 	modified   modifiedKeys
 	digest     engine.Digest // of the records that a lane has encoded
 
 	overlaid      int // records of it in the overlay
 	overlaidBytes int // offset in the batch at which those records end
-	bytes         int // of Batch when it was proposed
+	proposedBytes int // of Batch when it was proposed
 }
 
 // Size returns the bytes of a mutation that is still being built.
@@ -71,27 +71,27 @@ type Op struct {
 
 	excerptAt    int32 // in Mutation.excerpts
 	excerptLen   int16
-	transaction  bool
+	isMulti      bool
 	keepsWatches bool // a Redis command that modifies no key, although it may have records
 }
 
 // keepExcerpt copies the beginning of a REDIS_WRITE, which may turn out to be slow.
 func (m *Mutation) keepExcerpt(op *Op, req *proto.RedisRequest) {
 	n := min(len(req.Commands), redis.ExcerptBytes)
-	op.excerptAt, op.excerptLen, op.transaction = int32(len(m.excerpts)), int16(n), req.Together
+	op.excerptAt, op.excerptLen, op.isMulti = int32(len(m.excerpts)), int16(n), req.Together
 	m.excerpts = append(m.excerpts, req.Commands[:n]...)
 }
 
 // Excerpt returns the first words of a REDIS_WRITE, and nil for another write.
 func (m *Mutation) Excerpt(op *Op) []string {
-	return redis.Excerpt(m.excerpts[op.excerptAt:][:op.excerptLen], op.transaction)
+	return redis.Excerpt(m.excerpts[op.excerptAt:][:op.excerptLen], op.isMulti)
 }
 
 // Pool is the free list of a shard, so that the steady state allocates nothing. The zero value is
 // ready.
 type Pool struct {
-	free  []*Mutation
-	token uint64
+	free      []*Mutation
+	lastToken uint64
 }
 
 const (
@@ -118,7 +118,7 @@ func (l *Pool) Put(m *Mutation) {
 	m.Builder.Reset()
 	m.superseded.reset()
 	m.modified = modifiedKeys{keys: m.modified.keys[:0]}
-	m.liveUntil, m.relied, m.Recovery = 0, m.relied[:0], false
+	m.liveUntil, m.dependencies, m.Recovery = 0, m.dependencies[:0], false
 	clear(m.Ops)
 	m.Ops, m.Receipts, m.excerpts = m.Ops[:0], m.Receipts[:0], m.excerpts[:0]
 	l.free = append(l.free, m)
@@ -126,6 +126,6 @@ func (l *Pool) Put(m *Mutation) {
 
 // Token returns an ID that is unique among the shard's mutations.
 func (l *Pool) Token() uint64 {
-	l.token++
-	return l.token
+	l.lastToken++
+	return l.lastToken
 }

@@ -28,7 +28,7 @@ func (w *Writer) evaluateNative(q *Queued, gets *engine.GetBatch, at int) (err e
 	}
 	args := w.Queue.Args(q)
 	if w.Shard.isLarge(len(args)) {
-		q.command = &commandJob{writer: w, heavy: true, code: q.Code}
+		q.job = &evaluationJob{writer: w, isHeavy: true, code: q.Code}
 		return nil, false
 	}
 	native.Evaluate(work, q.Code, args, &w.copies)
@@ -39,11 +39,11 @@ func (w *Writer) evaluateNative(q *Queued, gets *engine.GetBatch, at int) (err e
 }
 
 // addNative is addCommand for a native write.
-func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrite, e *encoded) {
+func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrite, e *encodedRecords) {
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
-	m, env := w.begin(native.Size(work) + native.Reply.ValueLen())
+	m, env := w.beginWrite(native.Size(work) + native.Reply.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
 	if e == nil {
@@ -52,8 +52,8 @@ func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrit
 		work.EndWatches()
 		e.moveTo(m)
 	}
-	if w.add(m, &q.Call, &q.ID, off, native.Reply, native.Malformed) != nil {
-		w.rely(m, q, work.LiveUntil())
+	if w.addOp(m, &q.Call, &q.ID, off, native.Reply, native.Malformed) != nil {
+		w.addDependencies(m, q, work.LiveUntil())
 	}
 }
 

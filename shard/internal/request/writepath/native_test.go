@@ -56,7 +56,7 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 				r.w.Evaluate()
 				r.Propose()
 			case 5:
-				r.work()
+				r.runLaneJobs()
 				if len(r.proposed) > 0 {
 					r.commit()
 				}
@@ -65,7 +65,7 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 		for !r.w.Quiet() {
 			r.w.Evaluate()
 			r.Propose()
-			for r.work(); len(r.proposed) > 0; {
+			for r.runLaneJobs(); len(r.proposed) > 0; {
 				r.commit()
 			}
 		}

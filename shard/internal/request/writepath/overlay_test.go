@@ -9,7 +9,7 @@ import (
 )
 
 // The overlay against a list of what is in flight, searched from the newest.
-func TestOverlayAgainstAList(t *testing.T) {
+func TestOverlayMatchesAListOfRecordsInFlight(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var o overlay
@@ -137,7 +137,7 @@ func BenchmarkOverlay(b *testing.B) {
 }
 
 // Removing a mutation from the middle of a window leaves the other mutations' records intact.
-func TestRefusedInTheMiddle(t *testing.T) {
+func TestRefusalInTheMiddleKeepsTheOtherRecords(t *testing.T) {
 	var w Window
 	var pool Pool
 	key := func(i int) []byte { return engine.AppendKey(nil, []byte("h"), strconv.AppendInt(nil, int64(i), 10)) }
@@ -146,7 +146,7 @@ func TestRefusedInTheMiddle(t *testing.T) {
 		w.Current.Tokens[0] = pool.Token()
 		w.Current.Ops = append(w.Current.Ops, Op{})
 		w.Current.Builder.Put(key(i), 0, 0, []byte("v"))
-		w.Written()
+		w.indexNewRecords()
 		if m, ok := w.Launch(); !ok || m.Tokens[0] != uint64(i+1) {
 			t.Fatalf("mutation %d: %v, token %d", i, ok, m.Tokens[0])
 		}

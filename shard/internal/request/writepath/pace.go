@@ -2,35 +2,35 @@ package writepath
 
 import "time"
 
-// pace limits the bytes that a partition has in flight to those that it commits in paceTime. A
+// pacer limits the bytes that a partition has in flight to those that it commits in paceInterval. A
 // primary proposes writes much faster than its group applies them. Without the limit an overload
 // would pile up in the replication links, where nothing can be shed, where it delays other tables,
 // and where it makes sound secondaries look slow. Further writes wait in the Queue instead.
-type pace struct {
-	inFlight int // bytes of the proposed mutations
-	landed   int // since sampledAt
-	rate     int // bytes per paceTime before that
+type pacer struct {
+	inFlightBytes  int // bytes of the proposed mutations
+	committedBytes int // since sampledAt
+	commitRate     int // bytes per paceInterval before that
 
 	sampledAt int64
 }
 
 const (
-	// paceTime exceeds the round trip of any link within a cluster, so that the limit can grow.
-	paceTime = 200 * time.Millisecond
-	// minInFlight is always allowed.
-	minInFlight = 256 << 10
-	// pacedFactor enlarges the queue for plain writes, so that it takes the longest pipeline of a
-	// connection.
-	pacedFactor = 4
+	// paceInterval exceeds the round trip of any link within a cluster, so that the limit can grow.
+	paceInterval = 200 * time.Millisecond
+	// minInFlightBytes is always allowed.
+	minInFlightBytes = 256 << 10
+	// pacedQueueFactor enlarges the queue for plain writes, so that it takes the longest pipeline
+	// of a connection.
+	pacedQueueFactor = 4
 )
 
-// exceeded reports whether so many bytes in flight are above the limit.
-func (p *pace) exceeded(bytes int, now int64) bool {
-	if passed := now - p.sampledAt; passed >= int64(paceTime) {
-		p.rate = int(float64(p.landed) * float64(paceTime) / float64(passed))
-		p.landed, p.sampledAt = 0, now
+// isExceeded reports whether so many bytes in flight are above the limit.
+func (p *pacer) isExceeded(bytes int, now int64) bool {
+	if passed := now - p.sampledAt; passed >= int64(paceInterval) {
+		p.commitRate = int(float64(p.committedBytes) * float64(paceInterval) / float64(passed))
+		p.committedBytes, p.sampledAt = 0, now
 	}
-	return bytes > max(p.rate, p.landed)
+	return bytes > max(p.commitRate, p.committedBytes)
 }
 
 // Pause makes new writes wait in the queue, or ends that. Writes whose evaluation has begun
@@ -45,12 +45,12 @@ func (w *Writer) Pause(pause bool) {
 // Paused reports whether a pause lasts.
 func (w *Writer) Paused() bool { return w.Queue.paused }
 
-// saturated reports whether the next write must wait for a commit, or for the end of a pause.
-func (w *Writer) saturated() bool {
+// isSaturated reports whether the next write must wait for a commit, or for the end of a pause.
+func (w *Writer) isSaturated() bool {
 	if w.Queue.paused {
 		return true
 	}
-	bytes := w.pace.inFlight
+	bytes := w.pacer.inFlightBytes
 	if bytes == 0 {
 		return false // no commit would end the wait
 	}
@@ -61,5 +61,5 @@ func (w *Writer) saturated() bool {
 		bytes += w.Current.Size()
 	}
 	// The backlog of a stalled store has a limit of its own.
-	return bytes > minInFlight && !w.Replica.Stalled() && w.pace.exceeded(bytes, w.Shard.Now())
+	return bytes > minInFlightBytes && !w.Replica.Stalled() && w.pacer.isExceeded(bytes, w.Shard.Now())
 }

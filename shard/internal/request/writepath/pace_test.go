@@ -25,7 +25,7 @@ func TestBytesInFlightFollowTheCommitRate(t *testing.T) {
 		return proposed
 	}
 	first := round(time.Millisecond)
-	if first*size > minInFlight+2*size || r.w.Tracked() {
+	if first*size > minInFlightBytes+2*size || r.w.Tracked() {
 		t.Fatalf("%d writes were proposed before any commit; their records are indexed: %v", first, r.w.Tracked())
 	}
 	for range 4 {
@@ -37,8 +37,8 @@ func TestBytesInFlightFollowTheCommitRate(t *testing.T) {
 	if slow := round(0); slow > first+1 {
 		t.Errorf("%d writes were proposed after slow commits", slow)
 	}
-	if r.w.pace.inFlight != 0 {
-		t.Errorf("%d bytes count as in flight", r.w.pace.inFlight)
+	if r.w.pacer.inFlightBytes != 0 {
+		t.Errorf("%d bytes count as in flight", r.w.pacer.inFlightBytes)
 	}
 }
 
@@ -47,7 +47,7 @@ func TestPacedQueueKeepsItsLimitAcrossACommit(t *testing.T) {
 	put := func(size int) {
 		r.w.Write(&session.Call{Dest: session.Dest{Shard: 1}}, proto.CodePut, (&proto.PutRequest{Key: []byte{0, 1, 'k'}, Value: make([]byte, size)}).AppendArgs(nil))
 	}
-	put(2 * minInFlight)
+	put(2 * minInFlightBytes)
 	r.Propose()
 	for range r.w.Shard.MaxQueued {
 		put(1)

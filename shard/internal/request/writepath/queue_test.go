@@ -53,7 +53,7 @@ func TestQueueIsBounded(t *testing.T) {
 	if q.Len() != 0 || q.Bytes() != 0 {
 		t.Errorf("%d writes and %d bytes left", q.Len(), q.Bytes())
 	}
-	for q.Add(&session.Call{}, proto.CodePut, large[:largeArgs], 1000) {
+	for q.Add(&session.Call{}, proto.CodePut, large[:maxCopiedArgBytes], 1000) {
 	}
 	if q.Bytes() != maxQueueBytes {
 		t.Errorf("ordinary writes fill %d bytes", q.Bytes())

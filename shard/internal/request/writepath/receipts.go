@@ -30,33 +30,35 @@ func userOf(c *session.Call) string {
 func (w *Writer) AnswerRepeat(c *session.Call, id *proto.WriteID) bool {
 	v, r := w.Receipts.Check(userOf(c), id, w.Shard.Wall())
 	if v == receipt.Repeated {
-		w.answerDuplicate(c, v, r)
+		w.answerFromReceipt(c, v, r)
 	}
 	return v == receipt.Repeated
 }
 
-// check returns the verdict on a write, and answers it unless it is to be executed or to wait.
-func (w *Writer) check(c *session.Call, id *proto.WriteID) receipt.Verdict {
+// checkReceipt returns the verdict on a write, and answers it unless it is to be executed or to
+// wait.
+func (w *Writer) checkReceipt(c *session.Call, id *proto.WriteID) receipt.Verdict {
 	if id.IsZero() {
 		return receipt.Execute
 	}
 	v, r := w.Receipts.Check(userOf(c), id, w.Shard.Wall())
 	if v != receipt.Execute && v != receipt.Behind {
-		w.answerDuplicate(c, v, r)
+		w.answerFromReceipt(c, v, r)
 	}
 	return v
 }
 
-// admits is check for a queued write, which has waited for the inherited mutations.
-func (w *Writer) admits(q *Queued) bool {
-	v := w.check(&q.Call, &q.ID)
+// checkQueuedReceipt is checkReceipt for a queued write, which has waited for the inherited
+// mutations.
+func (w *Writer) checkQueuedReceipt(q *Queued) bool {
+	v := w.checkReceipt(&q.Call, &q.ID)
 	if v == receipt.Behind {
 		w.Shard.Replies.Fail(&q.Call, proto.ErrTryAgain)
 	}
 	return v == receipt.Execute
 }
 
-func (w *Writer) answerDuplicate(c *session.Call, v receipt.Verdict, r receipt.Receipt) {
+func (w *Writer) answerFromReceipt(c *session.Call, v receipt.Verdict, r receipt.Receipt) {
 	replies := w.Shard.Replies
 	reply, ok := rrdb.ReplyOfReceipt(c.To.Code, r.Reply)
 	switch {
@@ -75,20 +77,20 @@ func (w *Writer) answerDuplicate(c *session.Call, v receipt.Verdict, r receipt.R
 }
 
 // receiptReply encodes a reply, valid until the next call on this loop. One that is too large to
-// keep is left empty, which answerDuplicate treats like a missing receipt.
+// keep is left empty, which answerFromReceipt treats like a missing receipt.
 func (w *Writer) receiptReply(r *rrdb.Reply) []byte {
 	if r.ValueLen() > receipt.MaxReply {
 		return nil
 	}
-	b := r.AppendReceipt(w.Shard.receipt[:0])
+	b := r.AppendReceipt(w.Shard.receiptBuffer[:0])
 	if cap(b) <= maxKeptBytes {
-		w.Shard.receipt = b
+		w.Shard.receiptBuffer = b
 	}
 	return b
 }
 
-// noteLocal records a write without effect, if it has an ID.
-func (w *Writer) noteLocal(q *Queued, r *rrdb.Reply) {
+// noteLocalReceipt records a write without effect, if it has an ID.
+func (w *Writer) noteLocalReceipt(q *Queued, r *rrdb.Reply) {
 	if !q.ID.IsZero() {
 		w.Receipts.NoteLocal(userOf(&q.Call), &q.ID, w.receiptReply(r))
 	}

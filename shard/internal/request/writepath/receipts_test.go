@@ -51,7 +51,7 @@ func (r *identifiedReplica) expect(executed []uint64, replies ...string) {
 	r.t.Helper()
 	for r.w.Queue.Len() > 0 {
 		r.w.Evaluate()
-		r.work()
+		r.runLaneJobs()
 	}
 	var seqs []uint64
 	for r.Propose(); len(r.proposed) > 0; r.commit() {
@@ -107,7 +107,7 @@ func (r *identifiedReplica) strlen(seq uint64) {
 	r.w.WriteOnce(&call, call.To.Code, &proto.WriteID{Client: 7, Seq: seq, Issued: 1e15, After: seq - 1, InOrder: true}, req.AppendArgs(nil))
 	for r.w.Queue.Len() > 0 {
 		r.w.Evaluate()
-		r.work()
+		r.runLaneJobs()
 	}
 }
 

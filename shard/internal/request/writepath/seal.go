@@ -6,5 +6,5 @@ package writepath
 // would include them. The records keep their timetags.
 func (w *Writer) Seal(now int64) {
 	w.Current.Timestamp = max(w.Current.Timestamp, now)
-	w.last = max(w.last, w.Current.Timestamp)
+	w.lastTimestamp = max(w.lastTimestamp, w.Current.Timestamp)
 }

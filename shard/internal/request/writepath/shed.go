@@ -24,20 +24,20 @@ import (
 const reviewInterval = 20 * time.Millisecond
 
 func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
-	q, most := &w.Queue, w.Shard.MaxQueued
+	q, maxWrites := &w.Queue, w.Shard.MaxQueued
 	// A long queue keeps the larger limit between a commit and the next evaluation.
-	if !code.IsAtomic() && (q.paced || w.saturated()) {
-		q.paced = true
-		most *= pacedFactor
+	if !code.IsAtomic() && (q.hasPacedLimit || w.isSaturated()) {
+		q.hasPacedLimit = true
+		maxWrites *= pacedQueueFactor
 	}
-	w.endPauseIfFull(len(args), most)
-	w.watch()
-	switch earlier, follows := q.follows(c, code, args); {
+	w.endPauseIfFull(len(args), maxWrites)
+	w.scheduleReview()
+	switch earlier, follows := q.followsRefusal(c, code, args); {
 	case follows && earlier.throttled: // a throttle is no overload, so the write is not counted
 		q.replies.Fail(c, proto.ErrBusy)
-	case follows, q.full(len(args), most):
+	case follows, q.isFull(len(args), maxWrites):
 		q.refuse(c, code, args, fairshare.QueueFull)
-	case !q.Add(c, code, args, most):
+	case !q.Add(c, code, args, maxWrites):
 		q.refuse(c, code, args, fairshare.NoMemory)
 	default:
 		q.At(q.Len() - 1).ID = *id
@@ -46,23 +46,23 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, ar
 }
 
 // endPauseIfFull ends a pause well before the queue would refuse a write.
-func (w *Writer) endPauseIfFull(bytes, most int) {
-	if w.Queue.paused && w.Queue.full(bytes, most/2) {
+func (w *Writer) endPauseIfFull(bytes, maxWrites int) {
+	if w.Queue.paused && w.Queue.isFull(bytes, maxWrites/2) {
 		w.Pause(false)
 		w.Evaluate()
 	}
 }
 
-// watch sets the timer of review. The first call connects the queue to its loop.
-func (w *Writer) watch() {
+// scheduleReview sets the timer of review. The first call connects the queue to its loop.
+func (w *Writer) scheduleReview() {
 	q := &w.Queue
 	if q.review == nil {
 		q.replies, q.clock, q.review = w.Shard.Replies, w.Shard.Now, w.review
 		q.list.Assign(w.Flow.Account)
 		q.memory = w.Shard.Memory.Account(membudget.Requests, w.Flow.Owner)
 	}
-	if !q.watched {
-		q.watched = true
+	if !q.reviewScheduled {
+		q.reviewScheduled = true
 		w.Shard.After(reviewInterval, q.review)
 	}
 }
@@ -71,16 +71,16 @@ func (w *Writer) watch() {
 func (w *Writer) review() {
 	q := &w.Queue
 	now := q.clock()
-	maps.DeleteFunc(q.interrupted, func(_ redisClient, r refusal) bool { return r.until <= now })
-	q.watched = false
-	if len(q.interrupted) > 0 {
-		w.watch()
+	maps.DeleteFunc(q.recentRefusals, func(_ redisClient, r refusal) bool { return r.endsAt <= now })
+	q.reviewScheduled = false
+	if len(q.recentRefusals) > 0 {
+		w.scheduleReview()
 	}
 	if q.Len() == 0 {
 		return
 	}
-	for i := q.Len() - 1; i >= 0 && !q.At(i).waits; i-- {
-		if write := q.At(i); !write.shed {
+	for i := q.Len() - 1; i >= 0 && !q.At(i).countsAsWaiting; i-- {
+		if write := q.At(i); !write.isShed {
 			q.beginWait(write)
 		}
 	}
@@ -88,14 +88,14 @@ func (w *Writer) review() {
 		q.markExpired(now)
 	}
 	w.shedExpired()
-	w.watch()
+	w.scheduleReview()
 	w.Replica.Pending()
 }
 
 // FailQueue rejects all waiting writes.
 func (w *Writer) FailQueue(code proto.ErrCode) {
 	for i := range w.Queue.Len() {
-		if write := w.Queue.At(i); !write.shed {
+		if write := w.Queue.At(i); !write.isShed {
 			w.Shard.Replies.Fail(&write.Call, code)
 			write.endTask(code)
 		}
@@ -116,34 +116,34 @@ func clientOf(d *session.Dest, args []byte) redisClient {
 	return redisClient{d.Ref, d.Shard, req.Connection}
 }
 
-// interruption is how long a refusal extends to the writes of its connection that are still on
+// refusalPeriod is how long a refusal extends to the writes of its connection that are still on
 // their way. A port pauses for longer before it repeats them.
-const interruption = 25 * time.Millisecond
+const refusalPeriod = 25 * time.Millisecond
 
 // refusal describes the last refused write of a Redis connection.
 type refusal struct {
-	until     int64 // the connection's writes are refused before this time
+	endsAt    int64 // the connection's writes are refused before this time
 	throttled bool  // the write was rejected by a throttle, not shed
 }
 
-// follows reports whether a write follows a refused write of its Redis connection.
-func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) (refusal, bool) {
-	if len(q.interrupted) == 0 || code != proto.CodeRedisWrite {
+// followsRefusal reports whether a write follows a refused write of its Redis connection.
+func (q *Queue) followsRefusal(c *session.Call, code proto.Code, args []byte) (refusal, bool) {
+	if len(q.recentRefusals) == 0 || code != proto.CodeRedisWrite {
 		return refusal{}, false
 	}
-	r := q.interrupted[clientOf(&c.Dest, args)]
-	return r, r.until > q.clock()
+	r := q.recentRefusals[clientOf(&c.Dest, args)]
+	return r, r.endsAt > q.clock()
 }
 
-func (q *Queue) interrupt(client redisClient, after time.Duration, throttled bool) {
+func (q *Queue) recordRefusal(client redisClient, after time.Duration, throttled bool) {
 	if client.connection == 0 { // a server of an earlier release does not tell its clients apart
 		return
 	}
-	if q.interrupted == nil {
-		q.interrupted = map[redisClient]refusal{}
+	if q.recentRefusals == nil {
+		q.recentRefusals = map[redisClient]refusal{}
 	}
-	if until := q.clock() + int64(after+interruption); until > q.interrupted[client].until {
-		q.interrupted[client] = refusal{until, throttled}
+	if until := q.clock() + int64(after+refusalPeriod); until > q.recentRefusals[client].endsAt {
+		q.recentRefusals[client] = refusal{until, throttled}
 	}
 }
 
@@ -151,15 +151,15 @@ func (q *Queue) interrupt(client redisClient, after time.Duration, throttled boo
 // a smaller write that follows it.
 func (w *Writer) Throttled(d session.Dest, req *proto.Request, after time.Duration) {
 	if req.Code == proto.CodeRedisWrite {
-		w.watch()
-		w.Queue.interrupt(clientOf(&d, req.Args), after, true)
+		w.scheduleReview()
+		w.Queue.recordRefusal(clientOf(&d, req.Args), after, true)
 	}
 }
 
 // refuse sheds a write.
 func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairshare.Reason) {
-	if _, follows := q.follows(c, code, args); code == proto.CodeRedisWrite && c.Until != 0 && !follows {
-		q.interrupt(clientOf(&c.Dest, args), 0, false)
+	if _, follows := q.followsRefusal(c, code, args); code == proto.CodeRedisWrite && c.Until != 0 && !follows {
+		q.recordRefusal(clientOf(&c.Dest, args), 0, false)
 	}
 	q.list.Shed(why)
 	q.replies.Fail(c, proto.ErrBusy)
@@ -168,30 +168,30 @@ func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairsh
 // shedExpired refuses the expired writes, and removes them unless a lane refers to the queue.
 func (w *Writer) shedExpired() {
 	q := &w.Queue
-	if q.earliest != 0 && q.earliest < q.clock() {
+	if q.earliestDeadline != 0 && q.earliestDeadline < q.clock() {
 		q.markExpired(q.clock())
 	}
-	if q.shed > 0 && !q.Reading {
-		q.list.DeleteFunc(func(write *Queued) bool { return write.shed })
-		q.shed = 0
+	if q.shedCount > 0 && !q.Reading {
+		q.list.DeleteFunc(func(write *Queued) bool { return write.isShed })
+		q.shedCount = 0
 		q.Drop(0)
 	}
 }
 
 // markExpired refuses the writes that have waited too long, and those that follow them.
 func (q *Queue) markExpired(now int64) {
-	q.earliest = 0
+	q.earliestDeadline = 0
 	refused := map[redisClient]bool{}
 	for i := range q.Len() {
 		write := q.At(i)
-		if j := write.command; write.shed || j != nil && (q.Reading || j.evaluated) {
+		if j := write.job; write.isShed || j != nil && (q.Reading || j.isEvaluated) {
 			continue
 		}
 		c, args := &write.Call, q.Args(write)
 		tooLong := c.Until != 0 && q.list.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest, c.To.Seq)
 		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(&c.Dest, args)]
 		if !c.Expired(now) && !tooLong && !follows {
-			q.expireBy(c.Until)
+			q.noteDeadline(c.Until)
 			continue
 		}
 		if write.Code == proto.CodeRedisWrite {
@@ -199,8 +199,8 @@ func (q *Queue) markExpired(now int64) {
 		}
 		q.beginWait(write)
 		q.endWait(write)
-		write.shed = true
-		q.shed++
+		write.isShed = true
+		q.shedCount++
 		q.refuse(c, write.Code, args, fairshare.Expired)
 		q.dropLarge(write)
 		write.endTask(proto.ErrBusy)

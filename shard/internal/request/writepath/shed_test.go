@@ -62,7 +62,7 @@ func (r *sheddingReplica) expectBusy(want ...int32) {
 func (r *sheddingReplica) drain() (executed []uint64) {
 	for r.w.Queue.Len() > 0 {
 		r.w.Evaluate()
-		r.work()
+		r.runLaneJobs()
 		for r.Propose(); len(r.proposed) > 0; r.commit() {
 			for _, op := range r.proposed[0].Ops {
 				executed = append(executed, op.Call.To.Seq)
@@ -124,7 +124,7 @@ func TestQueueReservesItsMemory(t *testing.T) {
 	}
 }
 
-func TestRefusalExtendsToWritesOnTheirWay(t *testing.T) {
+func TestRefusalExtendsToLaterWritesOfItsConnection(t *testing.T) {
 	r := newSheddingReplica(t)
 	r.w.Shard.MaxQueued = 1
 	r.set(1, 7, math.MaxInt64, nil)
@@ -135,10 +135,10 @@ func TestRefusalExtendsToWritesOnTheirWay(t *testing.T) {
 	if shed := r.w.Flow.Stats(r.now).Shed; shed[fairshare.QueueFull] != 2 {
 		t.Errorf("shed: %v", shed)
 	}
-	r.now += int64(interruption)
+	r.now += int64(refusalPeriod)
 	r.set(1, 7, math.MaxInt64, nil)
 	r.timer()
-	if len(r.w.Queue.interrupted) > 0 || !slices.Equal(r.drain(), []uint64{4}) {
+	if len(r.w.Queue.recentRefusals) > 0 || !slices.Equal(r.drain(), []uint64{4}) {
 		t.Error("the repeated write was not executed")
 	}
 }

@@ -15,7 +15,7 @@ type queueRead struct {
 	writer *Writer
 	store  engine.Store
 	gets   engine.GetBatch
-	at     []queuedKey
+	keys   []queuedKey
 	reign  int // the result is invalid if another primary has written meanwhile
 }
 
@@ -24,22 +24,22 @@ type queueRead struct {
 type queuedKey struct{ write, record int }
 
 // readForQueue reads in the lane the records that the head of the queue needs and that are neither
-// in memory nor in flight. index holds the results of prefetch for the writes from the head on. New
+// in memory nor in flight. slots holds the results of prefetch for the writes from the head on. New
 // writes queue up behind, so the records cannot change before they are used. Records from an
 // earlier read may be stale and are read again.
-func (w *Writer) readForQueue(index []int) {
+func (w *Writer) readForQueue(slots []int) {
 	job := &queueRead{writer: w, store: w.Replica.Store(), reign: w.Replica.Reign()}
-	w.Queue.Unresolve()
+	w.Queue.discardReads()
 	gets := &w.Shard.gets
-	for j, slot := range index {
-		if slot < 0 && slot != keyResolved {
+	for j, slot := range slots {
+		if slot < 0 && slot != slotAlreadyRead {
 			continue
 		}
 		switch code := w.Queue.At(j).Code; {
 		case code == proto.CodeRedisWrite: // it requests its own reads
 			continue
 		case rrdb.HasSeveral(code):
-			job.wantIncoming(j, slot, gets)
+			job.addMissingRecords(j, slot, gets)
 			continue
 		}
 		key, err := w.atomicKey(w.Queue.At(j))
@@ -53,16 +53,16 @@ func (w *Writer) readForQueue(index []int) {
 			continue
 		}
 		job.gets.Add(key)
-		job.at = append(job.at, queuedKey{write: j})
+		job.keys = append(job.keys, queuedKey{write: j})
 	}
 	w.Queue.Reading = true
 	w.Shard.ColdReads++
 	w.Shard.Lane(job)
 }
 
-// wantIncoming adds the records of a queued DUPLICATE that are neither in flight nor in memory. The
-// others' timetags are kept: nothing else is written before the lane returns.
-func (j *queueRead) wantIncoming(write, slot int, gets *engine.GetBatch) {
+// addMissingRecords adds the records of a queued DUPLICATE that are neither in flight nor in
+// memory. The others' timetags are kept: nothing else is written before the lane returns.
+func (j *queueRead) addMissingRecords(write, slot int, gets *engine.GetBatch) {
 	w := j.writer
 	q, env := w.Queue.At(write), w.Replica.FreshEnv()
 	r := rrdb.ReadSeveral(q.Code, w.Queue.Args(q))
@@ -77,9 +77,9 @@ func (j *queueRead) wantIncoming(write, slot int, gets *engine.GetBatch) {
 		}
 		q.Timetags = append(q.Timetags, 0)
 		j.gets.Add(r.Record().Key)
-		j.at = append(j.at, queuedKey{write, i})
+		j.keys = append(j.keys, queuedKey{write, i})
 	}
-	q.Resolved = true
+	q.WasRead = true
 }
 
 // Flow implements readlane.Owned.
@@ -101,7 +101,7 @@ func (j *queueRead) Run(time.Duration) bool {
 func (j *queueRead) Finish() (bytes int) {
 	w := j.writer
 	w.Queue.Reading = false
-	for k, at := range j.at {
+	for k, at := range j.keys {
 		if at.write >= w.Queue.Len() || w.Replica.Reign() != j.reign {
 			break // the queue was rejected meanwhile, or this replica was not primary throughout
 		}
@@ -114,7 +114,7 @@ func (j *queueRead) Finish() (bytes int) {
 			q.Timetags[at.record] = w.Replica.FreshEnv().StoredTimetag(j.gets.Outcome(k), j.gets.Value(k))
 			continue
 		}
-		q.Resolved, q.Outcome = true, j.gets.Outcome(k)
+		q.WasRead, q.Outcome = true, j.gets.Outcome(k)
 		q.Value = largebuf.Keep(j.gets.Value(k))
 		q.Err = j.gets.Err(k)
 	}

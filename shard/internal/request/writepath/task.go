@@ -50,14 +50,14 @@ type TaskResult struct {
 func (w *Writer) Submit(c *session.Call, id *proto.WriteID, t Task, optional bool) {
 	q := &w.Queue
 	w.endPauseIfFull(0, w.Shard.MaxQueued)
-	w.watch()
-	if optional && q.full(0, w.Shard.MaxQueued) {
+	w.scheduleReview()
+	if optional && q.isFull(0, w.Shard.MaxQueued) {
 		q.refuse(c, proto.CodeTransaction, nil, fairshare.QueueFull)
 		t.End(proto.ErrBusy)
 		return
 	}
-	q.expireBy(c.Until)
-	*q.list.Push() = Queued{Call: *c, Code: proto.CodeTransaction, ID: *id, task: t, off: len(q.args), end: len(q.args)}
+	q.noteDeadline(c.Until)
+	*q.list.Push() = Queued{Call: *c, Code: proto.CodeTransaction, ID: *id, task: t, argsStart: len(q.args), argsEnd: len(q.args)}
 	w.Replica.Pending()
 }
 
@@ -78,50 +78,50 @@ func (m *Mutation) EndTasks(code proto.ErrCode) {
 	m.tasks = m.tasks[:0]
 }
 
-// watchedFlight notes whether an evaluation depends on a mutation in flight.
-type watchedFlight struct {
+// observedFlight notes whether an evaluation depends on a mutation in flight.
+type observedFlight struct {
 	*Window
-	seen bool
+	sawInFlight bool
 }
 
-func (f *watchedFlight) Look(key []byte) (outcome engine.Outcome, value []byte, ok bool) {
+func (f *observedFlight) Look(key []byte) (outcome engine.Outcome, value []byte, ok bool) {
 	outcome, value, ok = f.Window.Look(key)
-	f.seen = f.seen || ok
+	f.sawInFlight = f.sawInFlight || ok
 	return outcome, value, ok
 }
 
-func (f *watchedFlight) Keys() *keystore.KeyIndex {
+func (f *observedFlight) Keys() *keystore.KeyIndex {
 	keys := f.Window.Keys()
-	f.seen = f.seen || keys != nil
+	f.sawInFlight = f.sawInFlight || keys != nil
 	return keys
 }
 
 // evaluateTask is evaluateCommand for a task.
 func (w *Writer) evaluateTask(q *Queued) (err error, done bool) {
 	work, flight := w.workOnLoop(), &w.Shard.flight
-	*flight = watchedFlight{Window: &w.Window}
+	*flight = observedFlight{Window: &w.Window}
 	work.Flight, work.Looked, work.From, work.To = flight, nil, 0, 0
 	r := q.task.Evaluate(work, &w.copies)
 	if w.Shard.isLarge(work.Size()+r.Records) || largebuf.Is(r.Reply) {
 		work.LeaveLoop()
 	}
 	if err, done = w.endOnLoop(q, work); done {
-		w.addTask(q, work, r, flight.seen, nil, nil)
-	} else if q.command != nil {
-		q.command.task = q.task
+		w.addTask(q, work, r, flight.sawInFlight, nil, nil)
+	} else if q.job != nil {
+		q.job.task = q.task
 	}
 	return err, done
 }
 
 // runTask evaluates a task in the lane.
-func (j *commandJob) runTask() {
+func (j *evaluationJob) runTask() {
 	r := j.task.Evaluate(&j.work, &j.copies)
 	j.taskResult = r
 	if j.work.Err != nil {
 		return
 	}
 	if largebuf.Is(r.Reply) {
-		j.result = rrdb.AppendCommandReply(largebuf.Make(len(r.Reply)+session.ResultFraming), &j.env, r.Reply, nil)
+		j.encodedReply = rrdb.AppendCommandReply(largebuf.Make(len(r.Reply)+session.ResultFraming), &j.env, r.Reply, nil)
 	}
 	if size := j.work.Size() + r.Records; j.writer.Shard.isLarge(size) {
 		j.encode(size, func(b *engine.BatchBuilder) {
@@ -132,7 +132,7 @@ func (j *commandJob) runTask() {
 }
 
 // addTask is addCommand for a task. uncommitted says that it has seen a mutation in flight.
-func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted bool, e *encoded, result []byte) {
+func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted bool, e *encodedRecords, result []byte) {
 	if r.NoRoom {
 		if r.Reply != nil {
 			w.Shard.Replies.Fail(&q.Call, proto.ErrCapacityExceeded)
@@ -141,7 +141,7 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 		return
 	}
 	// It may have seen an expiry, which no client may learn of before an overdue write is visible.
-	uncommitted = uncommitted || w.overdue(work.Now())
+	uncommitted = uncommitted || w.isOverdue(work.Now())
 	idle := work.Idle() && r.Records == 0 && !r.Mutates
 	if idle && r.Reply == nil {
 		if r.Access != nil {
@@ -167,7 +167,7 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 	// The reply to a write with a predecessor must wait for that, like one that has seen a write.
 	local := idle && (id.IsZero() || len(r.Events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), id))
 	if escaping := answer; local && (w.Empty() || !uncommitted && id.After == 0) && w.Replica.Tell(&q.Call, &escaping, r.Request, r.Events...) {
-		w.noteLocal(q, &answer)
+		w.noteLocalReceipt(q, &answer)
 		q.endTask(proto.ErrOK)
 		return
 	}
@@ -178,7 +178,7 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 		w.Replica.Propose()
 		defer w.Replica.Propose()
 	}
-	m, env := w.begin(work.Size() + r.Records + len(r.Reply))
+	m, env := w.beginWrite(work.Size() + r.Records + len(r.Reply))
 	m.Recovery = r.Recovery
 	work.Env = env
 	off := m.Builder.Len()
@@ -189,15 +189,15 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 		q.task.AppendRecords(&m.Builder)
 	}
 	m.Timestamp = max(m.Timestamp, r.After+1)
-	w.last = max(w.last, m.Timestamp)
-	if w.orphaned { // w.add would let a task without an ID pass
+	w.lastTimestamp = max(w.lastTimestamp, m.Timestamp)
+	if w.followsRejection { // addOp would let a task without an ID pass
 		m.Builder.Reset()
 		w.Shard.Replies.Fail(&q.Call, proto.ErrBusy)
 		q.endTask(proto.ErrBusy)
 		return
 	}
-	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
-		w.rely(m, q, work.LiveUntil())
+	if op := w.addOp(m, &q.Call, id, off, answer, nil); op != nil {
+		w.addDependencies(m, q, work.LiveUntil())
 		op.Events, op.Access = r.Events, r.Access
 		if r.Request != nil {
 			op.Waiter = r.Request.Waiter

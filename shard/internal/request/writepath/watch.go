@@ -39,14 +39,14 @@ func (w *Window) modifies(key watch.Key) bool {
 
 // modifiedKeys lists the keys of the first operations of a mutation. Only WATCH fills it.
 type modifiedKeys struct {
-	keys []watch.Key
-	ops  int
+	keys    []watch.Key
+	opCount int
 }
 
 func (m *Mutation) modifies(key watch.Key) bool {
 	list := &m.modified
-	for ; list.ops < len(m.Ops); list.ops++ {
-		if op := &m.Ops[list.ops]; !op.keepsWatches {
+	for ; list.opCount < len(m.Ops); list.opCount++ {
+		if op := &m.Ops[list.opCount]; !op.keepsWatches {
 			list.keys = slices.AppendSeq(list.keys, keystore.WrittenKeys(m.Builder.Bytes(), int(op.Off), int(op.End)))
 		}
 	}

@@ -14,10 +14,10 @@ type Window struct {
 	Current  *Mutation   // that this turn is building
 	proposed []*Mutation // and not yet answered, oldest first
 	overlay  *overlay    // nil where no atomic operation has come yet
-	pace     pace
+	pacer    pacer
 
-	liveUntil int64 // the earliest of its mutations
-	unfenced  bool  // see Writer.Fence
+	liveUntil  int64 // the earliest of its mutations
+	needsFence bool  // see Writer.Fence
 }
 
 // Len returns the number of proposed mutations.
@@ -60,9 +60,9 @@ func (w *Window) Launch() (m *Mutation, launched bool) {
 		w.overlay.drop(m)
 		return m, false
 	}
-	m.complete()
-	w.proposed, m.bytes = append(w.proposed, m), len(m.Batch())
-	w.pace.inFlight += m.bytes
+	m.buildBatch()
+	w.proposed, m.proposedBytes = append(w.proposed, m), len(m.Batch())
+	w.pacer.inFlightBytes += m.proposedBytes
 	return m, true
 }
 
@@ -73,10 +73,10 @@ func (w *Window) Land(token uint64) (m *Mutation, ok bool) {
 	}
 	m = w.proposed[0]
 	w.proposed = append(w.proposed[:0], w.proposed[1:]...)
-	w.pace.inFlight -= m.bytes
-	w.pace.landed += m.bytes
-	w.unfenced = false
-	w.relieve(m)
+	w.pacer.inFlightBytes -= m.proposedBytes
+	w.pacer.committedBytes += m.proposedBytes
+	w.needsFence = false
+	w.updateLiveUntil(m)
 	w.overlay.drop(m)
 	return m, true
 }
@@ -94,8 +94,8 @@ func (w *Window) Refuse(token uint64) *Mutation {
 	invariant.Assertf(at >= 0, "token %d is refused, which is not in flight", token)
 	m := w.proposed[at]
 	w.proposed = append(w.proposed[:at], w.proposed[at+1:]...)
-	w.pace.inFlight -= m.bytes
-	w.relieve(m)
+	w.pacer.inFlightBytes -= m.proposedBytes
+	w.updateLiveUntil(m)
 	if at > 0 && at < len(w.proposed) {
 		w.rebuild()
 	} else {
@@ -114,7 +114,7 @@ func (w *Window) Abandon() []*Mutation {
 	for _, m := range all {
 		w.overlay.drop(m)
 	}
-	w.proposed, w.pace.inFlight, w.liveUntil = w.proposed[:0], 0, 0
+	w.proposed, w.pacer.inFlightBytes, w.liveUntil = w.proposed[:0], 0, 0
 	return all
 }
 
@@ -142,7 +142,7 @@ func (w *Window) Track() {
 	}
 	if !w.overlay.active {
 		w.overlay.active = true
-		w.index()
+		w.indexAll()
 	}
 }
 
@@ -152,8 +152,8 @@ func (w *Window) Tracked() bool { return w.overlay != nil && w.overlay.active }
 // Untrack ends what Track began. Nothing may be in flight.
 func (w *Window) Untrack() { w.overlay.deactivate() }
 
-// Written records that the mutation of this turn has grown.
-func (w *Window) Written() {
+// indexNewRecords records that the mutation of this turn has grown.
+func (w *Window) indexNewRecords() {
 	if w.Tracked() {
 		w.overlay.add(w.Current)
 	}
@@ -168,7 +168,7 @@ func (w *Window) Look(key []byte) (outcome engine.Outcome, value []byte, ok bool
 	return w.overlay.get(key)
 }
 
-func (w *Window) index() {
+func (w *Window) indexAll() {
 	for _, m := range w.proposed {
 		w.overlay.add(m)
 	}
@@ -189,7 +189,7 @@ func (w *Window) rebuild() {
 	if w.Current != nil {
 		w.Current.overlaid, w.Current.overlaidBytes = 0, 0
 	}
-	w.index()
+	w.indexAll()
 }
 
 // Leftover describes the content of a window that should be empty.

@@ -44,7 +44,8 @@ type Replica interface {
 	// Fits reports whether the log accepts a mutation of this size.
 	Fits(bytes int) bool
 	// Tell answers, like a read, an operation that wrote nothing while nothing was in flight. It
-	// returns false if reads may not be answered now. The request is nil unless it reads Redis keys.
+	// returns false if reads may not be answered now. The request is nil unless it reads Redis
+	// keys.
 	Tell(*session.Call, *rrdb.Reply, *proto.RedisRequest, ...redis.Event) bool
 	// TrackReads takes the reads of an operation that Tell has answered.
 	TrackReads(*redis.Access)
@@ -78,17 +79,17 @@ type Shard struct {
 	Repeats   Repeats
 	Budget    receipt.Budget // of the receipts of all partitions
 
-	watches  watch.Table
-	gets     engine.GetBatch
-	index    []int
-	key      []byte
-	timetags []uint64 // stored timetags for a multi-record write
-	work     redis.Work
-	native   redis.NativeWrite
-	flight   watchedFlight
-	lastKey  []byte // of the Redis commands that are being prefetched
-	receipt  []byte // see receiptReply
-	spent    int    // by the Redis commands of the current Evaluate
+	watches       watch.Table
+	gets          engine.GetBatch
+	prefetchSlots []int
+	key           []byte
+	timetags      []uint64 // stored timetags for a multi-record write
+	work          redis.Work
+	native        redis.NativeWrite
+	flight        observedFlight
+	lastKey       []byte // of the Redis commands that are being prefetched
+	receiptBuffer []byte // see receiptReply
+	spentMicros   int    // by the Redis commands of the current Evaluate
 }
 
 // Writer makes mutations of the writes of one partition. Plain writes are encoded straight from the
@@ -101,25 +102,26 @@ type Writer struct {
 	Replica Replica
 	Flow    *fairshare.Flow // of the table's writes
 
-	last     int64 // timestamp of the newest mutation, microseconds
-	promised int64 // later mutations have later timestamps; see Promise
-	newest   int64 // upper bound of all records' timestamps
-	others   int64 // likewise, without the records of bulk loads
+	lastTimestamp       int64 // timestamp of the newest mutation, microseconds
+	promisedTimestamp   int64 // later mutations have later timestamps; see Promise
+	maxRecordTimestamp  int64 // upper bound of all records' timestamps
+	maxNonLoadTimestamp int64 // likewise, without the records of bulk loads
 
 	copies  keystore.RawCopies
 	watches *watch.Set // as in the replica's rrdb.Env
 
 	Receipts receipt.Table
-	// orphaned is set if the write that is being added was evaluated after a mutation that has been
-	// rejected since.
-	orphaned bool
-	// relies is set when a write may rely on a deadline, and cleared by a read that finds none.
-	relies bool
+	// followsRejection is set if the write that is being added was evaluated after a mutation that
+	// has been rejected since.
+	followsRejection bool
+	// mayHoldReads is set when a write may rely on a deadline, and cleared by a read that finds
+	// none.
+	mayHoldReads bool
 }
 
 // WarmSelf prefetches every cache line of the writer itself.
 func (w *Writer) WarmSelf() uint64 {
-	sum := uint64(w.newest + w.pace.sampledAt + w.Queue.earliest + w.Receipts.Horizon())
+	sum := uint64(w.maxRecordTimestamp + w.pacer.sampledAt + w.Queue.earliestDeadline + w.Receipts.Horizon())
 	for _, there := range [...]bool{w.Current != nil, w.Queue.Reading, w.Queue.Len() > 0, w.Queue.args != nil, w.Shard != nil} {
 		if there {
 			sum++
@@ -129,16 +131,18 @@ func (w *Writer) WarmSelf() uint64 {
 }
 
 // Restore records the timestamp of an earlier mutation; later mutations get later timestamps.
-func (w *Writer) Restore(timestamp int64) { w.last = max(w.last, timestamp) }
+func (w *Writer) Restore(timestamp int64) { w.lastTimestamp = max(w.lastTimestamp, timestamp) }
 
 // Lead is called when the replica becomes primary, with an upper bound of all records' timestamps.
-func (w *Writer) Lead(timestamp int64) { w.newest, w.others = timestamp, timestamp }
+func (w *Writer) Lead(timestamp int64) {
+	w.maxRecordTimestamp, w.maxNonLoadTimestamp = timestamp, timestamp
+}
 
 // Stamp is the timestamp of the next mutation. A former primary's clock may have been ahead of this
 // one.
 func (w *Writer) Stamp() int64 {
-	w.last = max(w.Shard.Wall(), w.last+1, w.promised+1, w.Replica.Timestamp()+1)
-	return w.last
+	w.lastTimestamp = max(w.Shard.Wall(), w.lastTimestamp+1, w.promisedTimestamp+1, w.Replica.Timestamp()+1)
+	return w.lastTimestamp
 }
 
 // StampedUntil returns a time such that every uncommitted mutation has a later timestamp, as has
@@ -147,29 +151,31 @@ func (w *Writer) StampedUntil() int64 {
 	if m := w.Oldest(); m != nil {
 		return m.Earliest - 1
 	}
-	if stamp := w.reserved(); stamp != 0 {
+	if stamp := w.reservedTimestamp(); stamp != 0 {
 		return stamp - 1
 	}
-	return max(w.last, w.Replica.Timestamp())
+	return max(w.lastTimestamp, w.Replica.Timestamp())
 }
 
 // CompleteUntil is StampedUntil, except that an idle partition promises the present time.
 func (w *Writer) CompleteUntil() int64 {
-	if w.Oldest() != nil || w.reserved() != 0 {
+	if w.Oldest() != nil || w.reservedTimestamp() != 0 {
 		return w.StampedUntil()
 	}
 	w.Promise(w.Shard.Wall())
-	return max(w.promised, w.StampedUntil())
+	return max(w.promisedTimestamp, w.StampedUntil())
 }
 
 // Promise makes later mutations get timestamps after until, unless Retract is called first.
-func (w *Writer) Promise(until int64) { w.promised = max(w.promised, until) }
+func (w *Writer) Promise(until int64) { w.promisedTimestamp = max(w.promisedTimestamp, until) }
 
 // Retract withdraws the promises, which were made by a wrong clock.
-func (w *Writer) Retract() { w.promised = 0 }
+func (w *Writer) Retract() { w.promisedTimestamp = 0 }
 
 // Floor returns the time that the next timestamp exceeds, whatever the clock says.
-func (w *Writer) Floor() int64 { return max(w.last, w.promised, w.Replica.Timestamp()) }
+func (w *Writer) Floor() int64 {
+	return max(w.lastTimestamp, w.promisedTimestamp, w.Replica.Timestamp())
+}
 
 // Quiet reports whether nothing waits and nothing is in flight.
 func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }
@@ -181,13 +187,13 @@ func (w *Writer) Write(c *session.Call, code proto.Code, args []byte) {
 
 // WriteOnce takes a write, whose ID may be zero. Its arguments are copied unless they are large.
 func (w *Writer) WriteOnce(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
-	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) || w.saturated() || w.Shard.isLarge(len(args)) {
+	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) || w.isSaturated() || w.Shard.isLarge(len(args)) {
 		w.enqueue(c, code, id, args)
 		return
 	}
-	switch w.check(c, id) {
+	switch w.checkReceipt(c, id) {
 	case receipt.Execute:
-		w.encode(c, code, id, args)
+		w.encodePlain(c, code, id, args)
 	case receipt.Behind:
 		w.enqueue(c, code, id, args)
 	default: // answered
@@ -198,14 +204,15 @@ func (w *Writer) WriteOnce(c *session.Call, code proto.Code, id *proto.WriteID, 
 func (w *Writer) Reject(token uint64) *Mutation {
 	m := w.Refuse(token)
 	w.Receipts.Withdraw(m.Receipts)
-	w.orphaned = true
+	w.followsRejection = true
 	return m
 }
 
-// mutation returns the mutation that this turn builds, a new one when there is none or when it has
-// no room for about size bytes more. A write that is too large for the log is thus refused alone.
-func (w *Writer) mutation(size int) *Mutation {
-	w.orphaned = false
+// mutationWithRoom returns the mutation that this turn builds, a new one when there is none or when
+// it has no room for about size bytes more. A write that is too large for the log is thus refused
+// alone.
+func (w *Writer) mutationWithRoom(size int) *Mutation {
+	w.followsRejection = false
 	if m := w.Current; m != nil && m.Size() > 0 && m.Size()+size > w.Shard.MaxMutation {
 		w.Replica.Propose()
 	}
@@ -218,43 +225,43 @@ func (w *Writer) mutation(size int) *Mutation {
 	return w.Current
 }
 
-// encode appends a plain write to the mutation of this turn.
-func (w *Writer) encode(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
-	m, env := w.begin(len(args))
+// encodePlain appends a plain write to the mutation of this turn.
+func (w *Writer) encodePlain(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
+	m, env := w.beginWrite(len(args))
 	off := m.Builder.Len()
 	reply, err := rrdb.Encode(&m.Builder, env, code, args)
 	w.noteRawCopy(m)
-	w.add(m, c, id, off, reply, err)
+	w.addOp(m, c, id, off, reply, err)
 }
 
-// evaluate runs an atomic operation on the record that it was given and appends its effects.
-func (w *Writer) evaluate(q *Queued, args []byte, outcome engine.Outcome, value []byte) {
-	m, env := w.begin(len(args))
+// evaluateAtomic runs an atomic operation on the record that it was given and appends its effects.
+func (w *Writer) evaluateAtomic(q *Queued, args []byte, outcome engine.Outcome, value []byte) {
+	m, env := w.beginWrite(len(args))
 	off := m.Builder.Len()
 	reply, err := rrdb.Eval(&m.Builder, env, q.Code, args, outcome, value)
 	w.noteRawCopy(m)
-	if w.add(m, &q.Call, &q.ID, off, reply, err) != nil {
-		w.rely(m, q, keystore.RecordLiveUntil(env, value))
+	if w.addOp(m, &q.Call, &q.ID, off, reply, err) != nil {
+		w.addDependencies(m, q, keystore.RecordLiveUntil(env, value))
 	}
 }
 
-func (w *Writer) begin(size int) (*Mutation, *rrdb.Env) {
-	m, env := w.mutation(size), w.Replica.FreshEnv()
+func (w *Writer) beginWrite(size int) (*Mutation, *rrdb.Env) {
+	m, env := w.mutationWithRoom(size), w.Replica.FreshEnv()
 	env.TimestampUS = m.Timestamp
-	w.newest = max(w.newest, m.Timestamp)
-	w.others = w.newest
+	w.maxRecordTimestamp = max(w.maxRecordTimestamp, m.Timestamp)
+	w.maxNonLoadTimestamp = w.maxRecordTimestamp
 	return m, env
 }
 
-// add completes a write whose records begin at off. It returns nil if the write was dropped.
-func (w *Writer) add(m *Mutation, c *session.Call, id *proto.WriteID, off int, reply rrdb.Reply, err error) *Op {
+// addOp completes a write whose records begin at off. It returns nil if the write was dropped.
+func (w *Writer) addOp(m *Mutation, c *session.Call, id *proto.WriteID, off int, reply rrdb.Reply, err error) *Op {
 	if err != nil {
 		// Undecodable arguments of a write: nothing is written and, as recorded, nothing is
 		// answered.
 		w.Shard.Replies.Silence(&c.Dest)
 		return nil
 	}
-	if w.orphaned && (c.To.Code.TakesID() || !id.IsZero()) && (w.Tracked() || id.After != 0) {
+	if w.followsRejection && (c.To.Code.TakesID() || !id.IsZero()) && (w.Tracked() || id.After != 0) {
 		m.Builder.Reset() // the mutation was begun for this write
 		w.Shard.Replies.Fail(c, proto.ErrBusy)
 		return nil
@@ -266,7 +273,7 @@ func (w *Writer) add(m *Mutation, c *session.Call, id *proto.WriteID, off int, r
 	if m.Builder.HasRedisKeys() {
 		w.Replica.FreshEnv().NoteRedisHead()
 	}
-	w.Written()
+	w.indexNewRecords()
 	op := &m.Ops[len(m.Ops)-1]
 	if w.watches.Active() {
 		w.endWatches(m, op)

@@ -123,7 +123,7 @@ func (r *replica) commit() {
 	}
 }
 
-func (r *replica) work() {
+func (r *replica) runLaneJobs() {
 	jobs := r.lane
 	r.lane = nil
 	for _, j := range jobs {
@@ -136,7 +136,7 @@ func (r *replica) work() {
 
 // Counters that are set and incremented come to what the same operations do one after the other,
 // whatever of the records is in memory, on storage, or in mutations that are not committed yet.
-func TestOperationsSeeWhatIsInFlight(t *testing.T) {
+func TestOperationsSeeWritesInFlight(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		r := newReplica(t, rng)
@@ -182,7 +182,7 @@ func TestOperationsSeeWhatIsInFlight(t *testing.T) {
 				r.w.Evaluate()
 				r.Propose()
 			case 5:
-				r.work()
+				r.runLaneJobs()
 				if len(r.proposed) > 0 {
 					r.commit()
 				}
@@ -191,7 +191,7 @@ func TestOperationsSeeWhatIsInFlight(t *testing.T) {
 		for !r.w.Quiet() {
 			r.w.Evaluate()
 			r.Propose()
-			r.work()
+			r.runLaneJobs()
 			for len(r.proposed) > 0 {
 				r.commit()
 			}
@@ -227,7 +227,7 @@ func (r *replica) list(key string) (all []string) {
 }
 
 // Timestamps only grow, also after a merge that brought later ones and when the clock goes back.
-func TestStampsGrow(t *testing.T) {
+func TestTimestampsOnlyGrow(t *testing.T) {
 	r := newReplica(t, rand.New(rand.NewPCG(1, 1)))
 	r.w.Restore(2e15)
 	last := r.w.Stamp()
@@ -242,7 +242,7 @@ func TestStampsGrow(t *testing.T) {
 
 // A merge of later writes raises the timestamp of a mutation, but not of the records already in it,
 // which must still count as incomplete.
-func TestCompleteUntilBeforeWhatAMergeRaised(t *testing.T) {
+func TestCompleteUntilIgnoresATimestampRaisedByAMerge(t *testing.T) {
 	r := newReplica(t, rand.New(rand.NewPCG(1, 1)))
 	key := engine.AppendKey(nil, []byte("k"), nil)
 	put := proto.PutRequest{Key: key, Value: []byte("v")}
