@@ -44,14 +44,15 @@ const (
 	GiveUp
 )
 
-// waiter is a request that waits for transactions.
+// waiter is a request that waits for transactions. A write waits with a claim in the lock table,
+// and a read in branch.blockedReads. While the Partition loads, a waiter is in neither.
 type waiter struct {
-	claim             claim // of a write
-	pendingIntents    int   // that a read waits for
+	claim             claim
+	pendingIntents    int // pendingIntents counts a read's entries in blockedReads.
 	needs             func(effects []byte) bool
-	locksPartition    bool // its claim holds back all later transactions
-	resume            func(Verdict)
-	beganAt, deadline int64
+	locksPartition    bool          // Its claim holds back all later transactions.
+	resume            func(Verdict) // resume is nil once the wait has ended.
+	beganAt, deadline int64         // These are Host.Now values.
 }
 
 // Admits reports whether a request may be executed now.

@@ -32,32 +32,39 @@ type Options struct {
 	Reservation Reservation
 }
 
-// coordinator drives a client's transaction at its home.
+// coordinator drives a client's transaction at its home, one attempt at a time. The client is
+// answered once: by Transaction.Fail, or by the host in the Decide step.
 type coordinator struct {
 	Options
 	p       *Partition
-	t       Transaction
-	beganAt int64    // by the host's clock
-	attempt *attempt // nil between attempts
+	t       Transaction // t is nil once hasEnded is set.
+	beganAt int64       // beganAt is the Host.Now value at Begin.
+	attempt *attempt    // attempt is nil between attempts.
+	// backoff is the delay of the next restart that needs one. Each such restart doubles it, and a
+	// Misrouted response resets it.
 	backoff time.Duration
-	// locksOneByOne is set after a conflict: the locks are then requested one partition at a time.
+	// locksOneByOne requests the locks of one partition at a time, so that each request may wait. A
+	// Conflict response sets it, and a Misrouted response clears it.
 	locksOneByOne bool
-	// guardsLocks makes reads wait for its locks; see expiry.go.
+	// guardsLocks makes reads wait for the exclusive locks from their grant on. It is set once an
+	// expiry has overtaken this or a recent transaction, and needs Options.Extended.
 	guardsLocks bool
-	// isDeciding means that the host has taken over the client's reply.
+	// isDeciding is set when the Decide step is submitted. Only the host answers the client then.
 	isDeciding, hasEnded bool
 }
 
 // attempt is a run of the protocol. It locks and prepares a partition at most once, so a delayed
-// message of one attempt cannot disturb the next. Its locks and its memory end in endAttempt.
+// message of one attempt cannot disturb the next. endAttempt releases its locks and its memory.
 type attempt struct {
-	id              ID
-	parts           []Part // in the order of locking
-	home            *Part
-	pendingRequests int   // requests that await their response
-	checkedAt       int64 // when they were last sent or probed
-	hasAllLocks     bool  // it has got all its locks
-	resultBytes     int   // bytes that are reserved for the results of the next evaluation
+	id    ID
+	parts []Part // parts is in lock order, and nil until Divide has finished.
+	home  *Part  // home points into parts.
+	// pendingRequests counts the requests of the current round that have not succeeded, plus one
+	// while sendRound is sending them.
+	pendingRequests int
+	checkedAt       int64 // checkedAt is the Host.Now value when they were last sent or probed.
+	hasAllLocks     bool
+	resultBytes     int // resultBytes is the memory reserved for the next evaluation's results.
 }
 
 // Begin starts a transaction.

@@ -8,11 +8,12 @@ import (
 
 // decision is a committed transaction at its home, until all participants have applied it.
 type decision struct {
-	id             ID
-	deletions      []Record // the deletions of its records
-	unacknowledged []Range  // have not acknowledged it
-	// createdAt and sent are times of the host's clock.
-	createdAt, announcedAt int64
+	id        ID
+	deletions []Record // deletions has the records that delete the decision.
+	// unacknowledged holds the participants that have yet to acknowledge the commit. It grows when
+	// an acknowledgement reveals a split. Once it is empty, the next tick deletes the decision.
+	unacknowledged         []Range
+	createdAt, announcedAt int64 // These are Host.Now values.
 }
 
 func (p *Partition) addDecision(id ID, slot uint32, participants []Range) *decision {

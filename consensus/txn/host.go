@@ -117,10 +117,10 @@ type Part struct {
 	Writes []byte
 	Stale  bool // the evaluation cannot use its Results, and needs another attempt
 
-	token          uint64 // 0: not locked
-	requestCount   int    // the number of its requests
-	needsAbort     bool   // it may have a lock or an intent
-	awaitsResponse bool   // a request awaits its response
+	token          uint64 // token names the grant of the locks, and is 0 before that.
+	requestCount   int    // requestCount tells a probe whether its request is still the latest.
+	needsAbort     bool   // endAttempt must release a lock or an intent that it may have.
+	awaitsResponse bool   // The latest request has not been answered.
 }
 
 // Stats counts the events of a partition. Its host keeps it across primaries.

@@ -7,25 +7,25 @@ import (
 )
 
 // lockTable has a queue for each hash that is in use. A claim joins all of its queues at once, so
-// the queues agree on the order, and claims of one partition cannot deadlock; see also
-// overtakeYounger.
+// the queues agree on the order, and claims of one partition cannot deadlock; overtakeYounger makes
+// the only exception. The granted entries of a queue are at its front, and are one exclusive entry
+// or any number of shared ones. A queue leaves its map when it becomes empty.
 type lockTable struct {
 	byHash   map[uint64]*queue
-	byClient map[uint64]*queue // keep the waiting writes of a client in order
-	// wholePartition is shared by all transactions, and exclusive for a write of the whole
-	// partition.
+	byClient map[uint64]*queue // byClient keeps the waiting writes of each client in order.
+	// wholePartition is shared by all transactions, and exclusive for a write of unknown keys.
 	wholePartition queue
 
 	freeQueues  []*queue
-	toNotify    []*claim // granted, but not yet notified
-	isNotifying bool
+	toNotify    []*claim // toNotify holds the granted claims whose onGranted is still due.
+	isNotifying bool     // A nested release leaves the notifications to the outer one.
 }
 
 const maxFreeQueues = 256
 
 type queue struct {
 	head, tail *entry
-	owner      map[uint64]*queue // nil for lockTable.wholePartition
+	owner      map[uint64]*queue // owner lists the queue under key, and is nil for wholePartition.
 	key        uint64
 }
 
@@ -37,14 +37,16 @@ type entry struct {
 	write, granted bool
 }
 
-// claim is the locks of a transaction, or of a write that waits.
+// claim is the request for the locks of a transaction, or of a write that waits. It is granted when
+// all of its entries are.
 type claim struct {
-	entries        []entry // never reallocated
-	blockedEntries int     // entries that are not granted
-	clientBeganAt  int64   // when its client began, by the host's clock
-	// onGranted is called once none is blocked, unless that was so from the start.
+	entries        []entry // entries is never reallocated, because the queues point into it.
+	blockedEntries int     // blockedEntries counts the entries that are not granted.
+	// clientBeganAt is the Host.Now value at which the client began to wait, and defines its age.
+	clientBeganAt int64
+	// onGranted is called when a release unblocks the last entry. It may be nil.
 	onGranted func()
-	branch    *branch // nil for a write
+	branch    *branch // branch is nil for a write.
 }
 
 func newLockTable() lockTable {

@@ -9,43 +9,52 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// branch is the part of a transaction at a participant, from its request for locks to their
-// release.
+// branch is the state of an attempt at one partition, which may be its home: its locks, and later
+// its intent. It lasts from the request for the locks, or from the loading of the intent, until
+// their release. Once the intent is committed to the log, only the home's outcome ends the branch.
 type branch struct {
 	id    ID
-	home  int32
+	home  int32 // home is the index of the coordinating partition.
 	stage stage
+	// token identifies the grant of the locks, and a further read, a prepare or a confirmation must
+	// name it. It is 0 until the first reads are complete, and for a loaded intent.
 	token uint64
 	claim claim
 	locks []Lock
-	// isGuarded makes reads wait although it has no intent; see expiry.go.
+	// isGuarded makes reads wait for the exclusive locks although there is no intent. It is set by
+	// Request.Guard, or at the home before a decision that an expiry could overtake.
 	isGuarded   bool
 	reservation reservationState
 
-	deletions    []Record // the deletions of its intent
-	effects      []byte
-	blockedReads []*waiter
+	deletions    []Record  // deletions has the records that delete the intent, once that exists.
+	effects      []byte    // effects has the writes that a commit applies, from stagePrepared on.
+	blockedReads []*waiter // blockedReads may still list reads whose wait has ended.
 
-	respond        func(*Response) // of the request in progress
-	isLocal        bool            // its coordinator is this Partition
-	abortRequested bool            // while it was preparing
-	inDoubt        bool            // its intent has waited for inDoubtAge
-	memoryBytes    int             // that the host has reserved
+	respond        func(*Response) // respond answers the request in progress, or is nil.
+	isLocal        bool            // The coordinator is this Partition, so no query is sent.
+	abortRequested bool            // An abort came in stagePreparing, and follows that step.
+	inDoubt        bool            // The intent has waited for inDoubtAge. It is never cleared.
+	memoryBytes    int             // memoryBytes is the memory that the host has reserved for it.
 
-	// Times of the host's clock. preparedAt is 0 for an intent of an earlier primary.
+	// These are Host.Now values. preparedAt is the start of the Prepare step, and 0 before that or
+	// for a loaded intent. queriedAt starts the interval until the next query to the home.
+	// lockDeadline ends the wait in stageQueued. From overdueAt on, a record that the transaction
+	// has found alive may have expired. It starts as createdAt for guarded locks and for a loaded
+	// intent, and otherwise as the constant never; setLifetime replaces it.
 	createdAt, preparedAt, queriedAt, lockDeadline, overdueAt int64
 }
 
+// stage is the progress of a branch. The code compares stages, so their order matters.
 type stage uint8
 
 const (
-	stageQueued stage = iota
-	stageReading
-	stageLocked
-	stageReserved // its transaction has ended; see Reservation
-	stagePreparing
-	stagePrepared
-	stageResolving
+	stageQueued    stage = iota // It waits for its locks.
+	stageReading                // It has its locks, and a Read step is in progress.
+	stageLocked                 // It waits for the next request of the home.
+	stageReserved               // Its transaction has ended, and a Reservation keeps the locks.
+	stagePreparing              // Its intent is being replicated.
+	stagePrepared               // Its intent waits for the outcome.
+	stageResolving              // Its intent is being deleted. A failure returns to stagePrepared.
 	stageEnded
 )
 
@@ -354,7 +363,7 @@ func (p *Partition) resolveIntent(b *branch, commit bool) {
 			return
 		}
 		p.slots.release(s.Records)
-		if s.Degraded { // the home must keep the decision while this may be the only copy of the effects
+		if s.Degraded { // this may be the only copy of the effects, so the decision must stay
 			p.releaseBranch(b, nil)
 		} else {
 			p.releaseBranch(b, p.response(OK))

@@ -22,10 +22,15 @@ const (
 	MaxActive = 16384
 )
 
-// Partition is the transaction state of a primary, for one reign and one partition count.
+// Partition is the transaction state of a primary, for one reign and one partition count: the
+// transactions that it coordinates, and its branches of those that lock its keys. The driver calls
+// it, and runs the callbacks of its Host, on one goroutine. All times are Host.Now values.
+//
+// A branch that has not ended is in either branches or reservations. Until the Partition is closed,
+// which is final, a tick is scheduled while any of the four lists has an entry.
 type Partition struct {
-	// blockers is 0 if no request needs to ask Admits. It counts the branches, the waiters, and a
-	// state other than stateServing.
+	// blockers is 0 if no request needs to ask Admits. It counts the branches and the waiters that
+	// have not ended, and is positive in any state but stateServing.
 	blockers int
 	state    state
 
@@ -33,20 +38,23 @@ type Partition struct {
 	stats    *Stats
 	ownRange Range
 	layout   Layout
-	lastID   ID // the newest attempt or token
+	lastID   ID // Its Term is fixed, and its Serial grows with each attempt and each token.
 
-	// Times of the host's clock. overdueUntil has the latest end of an overdue branch for each
-	// bucket of hashes, and is nil before the first.
+	// An attempt that starts before guardUntil guards its locks, if it has Options.Extended.
 	openedAt, guardUntil int64
-	overdueUntil         *[overdueBuckets]int64
+	// overdueUntil holds, for each bucket of hashes, the latest time at which an overdue branch
+	// with an exclusive lock there has ended. It is nil before the first overdue branch ends.
+	overdueUntil *[overdueBuckets]int64
 
 	locks lockTable
 	slots slotAllocator
 
-	branches  map[ID]*branch
+	branches map[ID]*branch
+	// attempts holds the running attempts of this home. One that commits with participants enters
+	// decisions before it leaves attempts, and stays there until its record is deleted.
 	attempts  map[ID]*attempt
 	decisions map[ID]*decision
-	// reservations has the branches in stageReserved, by Reservation.ID.
+	// reservations holds the branches in stageReserved, by Reservation.ID.
 	reservations map[uint64]*branch
 
 	// The lists give the tick a reproducible order. It removes the entries that have ended.
@@ -55,8 +63,8 @@ type Partition struct {
 	coordinators []*coordinator
 	waiters      []*waiter
 
-	activeCoordinators, activeWaiters int
-	inDoubtCount                      int // branches that are inDoubt
+	activeCoordinators, activeWaiters int // They count the list entries that have not ended.
+	inDoubtCount                      int // It counts the branches in doubt that have not ended.
 	tickScheduled                     bool
 }
 

@@ -120,8 +120,8 @@ func decodeRecord(content []byte) (storedRecord, error) {
 // slotAllocator allocates the slots of a partition. A slot is freed when its deletion is committed.
 type slotAllocator struct {
 	free    []uint32
-	highest uint32
-	bound   uint32 // of the committed directory
+	highest uint32 // Each slot from 1 to highest is either in use or in free.
+	bound   uint32 // The committed directory covers the slots below bound; 0 means there is none.
 }
 
 // load takes the result of ReadRecords.

@@ -29,8 +29,10 @@ type Reservation struct {
 // reservationState is the state of a branch's Reservation.
 type reservationState struct {
 	Reservation
-	expiresAt, maxExpiresAt int64    // by the host's clock; 0 before the locks are first reserved
-	inheritedClaims         []*claim // of the branches that it has taken over
+	// expiresAt ends the reservation, and a renewal cannot move it past maxExpiresAt. Both are
+	// Host.Now values, and 0 before the locks are first reserved.
+	expiresAt, maxExpiresAt int64
+	inheritedClaims         []*claim // These are the claims of the branches that it has taken over.
 }
 
 // reserveOrRelease ends a transaction without writes at a participant, and reserves its locks if it
