@@ -44,28 +44,31 @@ var workPool = sync.Pool{New: func() any { return new(redis.Work) }}
 
 var errCancelled = errors.New("the attempt has ended")
 
-// evaluation runs the commands of an attempt.
+// evaluation runs the commands of an attempt at the home, over the records of all participants. It
+// uses only hash keys that its plan has locked, and changes no store: the shares get its writes.
 type evaluation struct {
 	plan
 	request        *proto.RedisRequest
 	mayWrite       bool
-	hasWorkerLimit bool // it needs a worker to compute for long
+	hasWorkerLimit bool // A script needs one of Transaction.Workers to compute for long.
 
 	env            rrdb.Env
-	work           *redis.Work
+	work           *redis.Work // work is nil before begin and after collectResults.
 	cache          recordCache
-	pendingEntries [][]byte // entries that the cache lacks yet
+	pendingEntries [][]byte // pendingEntries has the received entries that the cache still lacks.
 
-	next              func() (struct{}, bool) // nil until it runs as a coroutine
-	stop              func()                  // nil unless that is paused
-	pause             func(struct{}) bool
-	needsWorker       bool // it has paused for one, and not for records
+	next  func() (struct{}, bool) // next resumes the coroutine; it is nil before that starts.
+	stop  func()                  // stop cancels the coroutine; it is nil unless that pauses.
+	pause func(struct{}) bool     // pause returns false if the coroutine was cancelled.
+	// needsWorker is set while the coroutine pauses for a worker, and not for records.
+	needsWorker bool
+	// fetchShare is the participant to which the home sends fetchPayload during the current pause.
 	fetchShare        *share
 	fetchPayload      []byte
-	misses, missBytes int // missBytes counts the bytes that they have fetched
+	misses, missBytes int // They count the pauses for records, and the bytes that those fetched.
 
-	result     Result
-	writeBytes int // bytes
+	result     Result // result is valid after collectResults.
+	writeBytes int    // writeBytes is the size of all writes, from collectResults on.
 }
 
 // begin fixes the time, which must not precede that by which a participant has omitted expired

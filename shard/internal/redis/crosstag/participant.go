@@ -25,21 +25,22 @@ const (
 // errResultFull ends a rehearsal within a command, whose further records are fetched when needed.
 const errResultFull keystore.LimitError = "the result is full"
 
-// recordSource reads the records of a participant as they will be after its writes in flight.
+// recordSource reads the records of a participant as they will be after its writes in flight. It
+// serves one call of Read, and then returns to sourcePool.
 type recordSource struct {
 	store        engine.Reader
 	flight       keystore.Flight
 	tier         engine.Tier
-	now          uint32 // records that have expired by then may be omitted
-	omitsStrings bool
+	now          uint32 // Records that have expired by this epoch second may be omitted.
+	omitsStrings bool   // Strings are returned as if they were empty, for kindOutline.
 	result       []byte
 
-	cache     recordCache // of a rehearsal
+	cache     recordCache // cache has the records that the rehearsal has put into result.
 	env       rrdb.Env
 	parser    resp.Parser
 	gets      engine.GetBatch
 	rows      engine.Rows
-	queryRows []row
+	queryRows []row // queryRows has the rows of the latest query.
 }
 
 var sourcePool = sync.Pool{New: func() any {
@@ -164,7 +165,7 @@ func (s *recordSource) fetchAll(work *redis.Work, d *varint.Decoder) (keep bool)
 		if !d.Failed {
 			outcome, err := s.answerQuery(&q)
 			stopUnlessFound(work, outcome, err)
-			work.Spent += len(s.queryRows) // the limits of a query keep it short enough for the loop
+			work.Spent += len(s.queryRows) // a query's limits keep it short enough for the loop
 		}
 	}
 	return false

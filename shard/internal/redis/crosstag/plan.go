@@ -15,12 +15,12 @@ import (
 type plan struct {
 	layout    txn.Layout
 	shares    map[txn.Range]*share
-	shareList []*share
+	shareList []*share // shareList has the same shares in a fixed order, with the home's first.
 	// refusal, unless empty, is the error for the whole request. The plan then has only the home.
 	refusal string
 
 	readsStrings bool     // a command may depend on the value of a string
-	words        [][]byte // of the command that is being rehearsed
+	words        [][]byte // words is a buffer for the command that is being added.
 }
 
 // share is the part of a plan for one partition.
@@ -28,8 +28,9 @@ type share struct {
 	hashRange txn.Range
 	locks     []txn.Lock // distinct and in order, once the plan is complete
 	// rehearsal is a payload with the commands that the partition has yet to rehearse.
-	rehearsal    []byte
-	writes       []byte
+	rehearsal []byte
+	writes    []byte // writes is the payload with its effects, or nil if it has none.
+	// trackPayload has the reads that client caches track, if there are no writes to carry them.
 	trackPayload []byte
 }
 

@@ -83,16 +83,19 @@ type Result struct {
 // rehearsals, the locks and its state.
 func (t *Transaction) Bytes() int { return 4*len(t.Request.Commands) + len(t.Request.Answers) + 16<<10 }
 
-// attempt is the state of one run of the protocol. While its evaluation runs off the loop, the loop
-// uses only runsOffLoop and worker.
+// attempt is the state of one run of the protocol. It belongs to the loop, but while runsOffLoop is
+// set, the loop uses only that field and worker.
 type attempt struct {
 	evaluation
+	// isComplete is set once the result and the writes have been passed on.
 	runsOffLoop, isComplete bool
-	worker                  *fairshare.Job // nil unless it has or awaits one
+	worker                  *fairshare.Job // worker is nil unless the attempt has or awaits one.
 
-	beganAt           int64
-	rounds            int
-	fetchedBytes      int // bytes
+	beganAt      int64 // beganAt is a Host.Now value.
+	rounds       int   // rounds counts the rounds of results that it has received.
+	fetchedBytes int   // fetchedBytes is the total size of those results.
+	// The remaining fields combine the headers of those results: participantMillis is their latest
+	// time, in Unix milliseconds or 0, and each flag is set once any header has it.
 	participantMillis int64
 	watchBroken       bool
 	tracksExpiry      bool

@@ -58,10 +58,10 @@ func AccessOf(effects []byte) *redis.Access {
 
 // resultHeader is the part of a result that describes its primary.
 type resultHeader struct {
-	watchBroken    bool // a watched key has changed
+	watchBroken    bool // A watched key has changed.
 	tracksExpiry   bool
-	sawCompaction  bool  // see NoteCompaction
-	nowMillis      int64 // 0 if the time is not confirmed
+	sawCompaction  bool  // A compaction may have dropped records that are alive for the home.
+	nowMillis      int64 // nowMillis is the Unix time, or 0 if that is not confirmed.
 	rehearsedBytes int
 }
 
