@@ -116,7 +116,8 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		switch scope := redis.ScopeOf(&m); {
 		case scope == redis.NoRecords:
 			a.NoKeys = !plantedbug.Is(txn.PublishNeedsIdle)
-		case scope == redis.WholePartition, t.replica.FreshEnv().RedisSingle: // its scripts may use any key
+		case scope == redis.WholePartition, t.replica.FreshEnv().RedisSingle:
+			// In the single layout, a script may use any key.
 			filter = redis.Lists(&m)
 		default:
 			a.Locks = append(locks, txn.Lock{Hash: proto.KeyHash(m.HashKey), Write: !a.Read})

@@ -11,15 +11,16 @@ import (
 	"pegasus/shard/internal/request/writepath"
 )
 
-// baseTransaction is the part of a transaction that is the same for native and Redis clients.
+// baseTransaction is the part of a transaction that is the same for native and Redis clients: the
+// call to answer, and the memory that release returns when the transaction ends.
 type baseTransaction struct {
 	primary       *Primary
 	call          session.Call
 	id            proto.WriteID
-	reservedBytes int
-	largeClaim    membudget.Claim // of a large transaction
+	reservedBytes int             // reservedBytes is its share of Primary.memory.
+	largeClaim    membudget.Claim // largeClaim has the further memory of a large transaction.
 	room          replyRoom
-	wasDelayed    bool // it has waited for a split or for the records of a new primary
+	wasDelayed    bool // It has waited for a split or for the records of a new primary.
 }
 
 // clientTransaction is a transaction as its Decide step sees it.

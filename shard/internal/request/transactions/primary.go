@@ -113,13 +113,14 @@ type Replica interface {
 	DropTransactions()
 }
 
-// Primary is the transaction state of a replica for one reign.
+// Primary is the transaction state of a replica for one reign. It belongs to the replica's loop.
+// Its steps reach the write path in the order in which the protocol issues them.
 type Primary struct {
-	state    *txn.Partition
+	state    *txn.Partition // Refresh replaces state after it has closed, and after a split.
 	shard    *Shard
 	replica  Replica
 	stats    *Stats
-	hasEnded bool
+	hasEnded bool // The replica has resigned, or has dropped this Primary as unused.
 
 	account *fairshare.Account
 	// memory has the small transactions and the waiting requests. stepMemory has the locks, records
@@ -127,14 +128,21 @@ type Primary struct {
 	memory     membudget.Account
 	stepMemory membudget.Credit
 
-	table             *routes.Table
-	observedTimestamp int64   // see Observe
-	heldSteps         []*step // for a split
-	grantedRequest    *proto.Request
-	batchWatches      []*BatchWatch
+	table *routes.Table // table has the routes, and is nil before the first message is sent.
+	// observedTimestamp is the latest timestamp of another partition, in microseconds, which the
+	// mutations of later steps exceed. It advances only while the table is archived.
+	observedTimestamp int64
+	// heldSteps has the steps that wait for a split. A timer is set while it is not empty.
+	heldSteps []*step
+	// grantedRequest is the request that Holds lets pass because its wait has just ended with
+	// txn.Proceed. It is set only during that call of Shard.Admit.
+	grantedRequest *proto.Request
+	batchWatches   []*BatchWatch // batchWatches may still list stale and expired watches.
 
-	reaperWaits       map[reaperLock]int64 // the reaper's waits, with the times from which they continue
-	hasBackgroundWait bool                 // see WriteInBackground
+	// reaperWaits maps each lock for which the reaper waits to the time of the due index from which
+	// it then continues.
+	reaperWaits       map[reaperLock]int64
+	hasBackgroundWait bool // A write of WriteInBackground waits for its locks.
 }
 
 // Stats counts the transactions of a partition.

@@ -17,20 +17,21 @@ import (
 	"pegasus/shard/internal/request/writepath"
 )
 
-// nativeTransaction is the transaction of a client. Within one partition it is a writepath.Task,
-// and otherwise a txn.Transaction.
+// nativeTransaction is the transaction of a native client. Within one partition it runs as a
+// localTransaction, and across partitions or with a reservation as a txn.Transaction.
 type nativeTransaction struct {
 	baseTransaction
 	ops    txnwire.Request
 	access txn.Access
 
-	layout  txn.Layout // of the present attempt
-	reads   *transaction.Reads
-	reply   []byte
+	layout  txn.Layout         // layout is that of the current attempt.
+	reads   *transaction.Reads // reads is set by Divide, and nil after a complete evaluation.
+	reply   []byte             // reply is the encoded result of the latest evaluation or rejection.
 	outcome txnwire.Outcome
 
-	liveUntil int64 // see setReads
-	readBytes int   // the part of reservedBytes that is for the records and a small reply
+	// liveUntil is the earliest expiry of the records that it has read, in Unix milliseconds, or 0.
+	liveUntil int64
+	readBytes int // readBytes is the part of reservedBytes for the records and a small reply.
 }
 
 // A transaction takes about this memory: its arguments, the parts and the writes, and its state.

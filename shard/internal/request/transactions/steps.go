@@ -20,15 +20,15 @@ import (
 // splitRetryInterval is how often a step that a split holds back is tried again.
 const splitRetryInterval = 3 * time.Millisecond
 
-// step is a txn.Step as a writepath.Task.
+// step is a txn.Step as a writepath.Task. The write path may evaluate it more than once.
 type step struct {
 	*txn.Step
 	host           *host
-	owner          clientTransaction // of a Decide
-	afterTimestamp int64
-	isInvalid      bool // the last evaluation has failed; Result says why
-	noRoom         bool // it has got no memory for the records that it reads
-	endCode        proto.ErrCode
+	owner          clientTransaction // owner is the transaction of a Decide, and otherwise nil.
+	afterTimestamp int64             // Its mutation must have a later timestamp.
+	isInvalid      bool              // The last evaluation has failed; Result says why.
+	noRoom         bool              // It has got no memory for the records that it reads.
+	endCode        proto.ErrCode     // End stores its argument here for finish.
 }
 
 // Execute implements txn.Host.

@@ -27,7 +27,7 @@ const (
 	maxNameBytes       = 100
 )
 
-// keyFilter tests whether a read depends on a raw key. nil accepts all keys.
+// keyFilter reports whether a walk depends on a raw key. nil accepts all keys.
 type keyFilter func(raw []byte) bool
 
 // needs implements txn.Access.Needs.
