@@ -22,7 +22,7 @@ func (s *Shard) isLarge(bytes int) bool { return bytes > max(largeWriteBytes, s.
 
 // encodedRecords holds the records that a lane has encoded.
 type encodedRecords struct {
-	timestamp  int64 // reserved for them
+	timestamp  int64 // timestamp is reserved for the records when the job starts.
 	builder    engine.BatchBuilder
 	digest     engine.Digest
 	isComplete bool

@@ -169,34 +169,38 @@ func takeReply(work *redis.Work) []byte {
 	return bytes.Clone(b)
 }
 
-// evaluationJob evaluates the command at the head of a queue in a lane.
+// evaluationJob evaluates the write at the head of a queue in a lane. It starts only when nothing
+// is in flight, and later writes wait, so the records that it reads do not change.
 type evaluationJob struct {
 	writer      *Writer
-	isHeavy     bool
+	isHeavy     bool // It is known to take long, so a script gets no trial.
 	code        proto.Code
 	args        []byte
-	request     proto.RedisRequest  // of a REDIS_WRITE
-	duplicate   duplicateEvaluation // of a DUPLICATE
-	native      redis.NativeWrite   // of any other write
+	request     proto.RedisRequest  // request is that of a REDIS_WRITE.
+	duplicate   duplicateEvaluation // duplicate is the evaluation of a DUPLICATE.
+	native      redis.NativeWrite   // native is the evaluation of a native write.
 	copies      keystore.RawCopies
 	env         rrdb.Env
 	work        redis.Work
-	reign       int
-	isEvaluated bool
-	wasShed     bool
-	deadline    int64 // deadline of its write
+	reign       int   // The result is discarded if Replica.Reign has changed from this value.
+	isEvaluated bool  // The lane has finished, and finishJob may take the result.
+	wasShed     bool  // The lane has shed it, so Refuse leaves the write in its queue.
+	deadline    int64 // deadline is the write's session.Dest.Until.
 
-	store          engine.Store
-	dependencies   []expiryDependency // as if its keys expired right after the evaluation's time
-	latestReadTime int64              // the latest time by which a read has judged those keys since then
+	store engine.Store
+	// dependencies assumes that the write's keys expire right after the evaluation's time.
+	// latestReadTime is the latest time, in Unix milliseconds, by which a read has judged the
+	// expiry of those keys since then, or 0.
+	dependencies   []expiryDependency
+	latestReadTime int64
 
 	task       Task
 	taskResult TaskResult
 
-	isPlain      bool // a large native write that needs no Redis keys
-	hasID        bool // its write has an ID
+	isPlain      bool // It is a large native write that needs no Redis keys.
+	hasID        bool // Its write has an ID, and so a receipt.
 	encoded      encodedRecords
-	encodedReply []byte // see encodeLargeReply
+	encodedReply []byte // encodedReply is the encoded result for a large reply, or nil.
 }
 
 // evaluateOffLoop starts the job of the head of the queue, once no mutation is in flight.

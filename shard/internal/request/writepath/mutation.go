@@ -12,18 +12,20 @@ import (
 )
 
 // Mutation is one mutation on its way from the first request that wrote into it to the last reply.
-// It owns the bytes that log, store and overlay refer to, and goes back to the shard's free list
-// when it has been answered.
+// It owns the bytes that log, store and overlay refer to, and takes no write after Launch. Only a
+// committed or an empty one returns to the Pool, because consensus may keep a rejected one's bytes.
 type Mutation struct {
-	Builder   engine.BatchBuilder // the records of all Ops; see Batch
-	Receipts  []byte              // of its writes; Launch attaches them to the batch
-	Ops       []Op
-	Tokens    [1]uint64 // names this mutation to consensus; see Pool.Token
-	Timestamp int64     // microseconds; no record of this cluster in it has a later timetag
-	Earliest  int64     // lower bound of those timetags; a merge and Seal raise Timestamp
+	Builder  engine.BatchBuilder // Builder has the records of all Ops; Batch may omit some.
+	Receipts []byte              // Launch attaches these receipts of its writes to the batch.
+	Ops      []Op
+	Tokens   [1]uint64 // Tokens names it to consensus, with a value from Pool.Token.
+	// Timestamp and Earliest are the upper and lower bound of the timestamps of its records that
+	// were written in this cluster, in microseconds. A merge, a task and Seal may raise Timestamp.
+	Timestamp int64
+	Earliest  int64
 
-	// The times of the proposal and of the local log sync, on the node's clock. Decree identifies
-	// the mutation when the log reports the sync.
+	// Decree is 0 from the proposal until Appended. Proposed and Logged are the Shard.Now values of
+	// the proposal and of the local log sync; Logged is 0 in between.
 	Decree           proto.Decree
 	Proposed, Logged int64
 	// Recovery marks a fence, or a mutation that has only a task with TaskResult.Recovery.
@@ -33,18 +35,20 @@ type Mutation struct {
 	// evaluated by then, and all later ones since.
 	Time int64
 
-	liveUntil    int64 // the earliest of dependencies; 0: there is none
+	// liveUntil is the earliest expiry in dependencies, in Unix milliseconds, or 0 if there is
+	// none.
+	liveUntil    int64
 	dependencies []expiryDependency
 
-	tasks      []Task
-	excerpts   []byte // the beginnings of its Redis commands
+	tasks      []Task // tasks end when the mutation is answered, rejected or abandoned.
+	excerpts   []byte // excerpts has the beginnings of its Redis commands, for the slow log.
 	superseded supersededRecords
 	modified   modifiedKeys
-	digest     engine.Digest // of the records that a lane has encoded
+	digest     engine.Digest // digest covers the records that a lane has encoded, or is zero.
 
-	overlaid      int // records of it in the overlay
-	overlaidBytes int // offset in the batch at which those records end
-	proposedBytes int // of Batch when it was proposed
+	overlaid      int // overlaid counts its records in the overlay.
+	overlaidBytes int // overlaidBytes is the offset in Builder at which those records end.
+	proposedBytes int // proposedBytes is the size of Batch, which Launch sets for the pacer.
 }
 
 // Size returns the bytes of a mutation that is still being built.
@@ -69,7 +73,7 @@ type Op struct {
 	Access *redis.Access // nil unless clients track keys
 	Waiter int64         // see proto.RedisRequest
 
-	excerptAt    int32 // in Mutation.excerpts
+	excerptAt    int32 // excerptAt is an offset in Mutation.excerpts.
 	excerptLen   int16
 	isMulti      bool
 	keepsWatches bool // a Redis command that modifies no key, although it may have records

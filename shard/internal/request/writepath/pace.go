@@ -7,9 +7,9 @@ import "time"
 // would pile up in the replication links, where nothing can be shed, where it delays other tables,
 // and where it makes sound secondaries look slow. Further writes wait in the Queue instead.
 type pacer struct {
-	inFlightBytes  int // bytes of the proposed mutations
-	committedBytes int // since sampledAt
-	commitRate     int // bytes per paceInterval before that
+	inFlightBytes  int // inFlightBytes is the size of the proposed mutations.
+	committedBytes int // committedBytes has been committed since sampledAt.
+	commitRate     int // commitRate is the bytes per paceInterval of the previous sample.
 
 	sampledAt int64
 }

@@ -11,58 +11,66 @@ import (
 	"pegasus/shard/internal/request/session"
 )
 
-// Queue holds the waiting writes of a partition: an atomic operation whose record has not been read
-// yet, and all writes after it. The zero value is ready.
+// Queue holds the waiting writes of a partition in the order of their arrival: one that cannot be
+// executed yet, such as an atomic operation whose record has not been read, and all writes after
+// it. The zero value is ready.
 type Queue struct {
-	Reading           bool // its head waits for a lane, usually for records from storage
-	awaitsEmptyWindow bool // its head waits until nothing is in flight
+	// Reading is set while the head waits for a lane, or for its table's next time on the loop.
+	// Nothing is evaluated then, and shed writes stay listed, because a lane refers to positions.
+	Reading           bool
+	awaitsEmptyWindow bool // The head is not evaluated until nothing is in flight.
 
-	hasPacedLimit   bool  // it has held back a plain write for the pace since it was empty
-	reviewScheduled bool  // the timer of review is set
-	paused          bool  // see Writer.Pause
-	shedCount       int32 // writes that are marked as shed
+	// hasPacedLimit multiplies the limit for plain writes by pacedQueueFactor. It is set when one
+	// arrives while the Writer is saturated, and cleared when the queue becomes empty.
+	hasPacedLimit   bool
+	reviewScheduled bool
+	paused          bool  // Writer.Pause makes new writes wait.
+	shedCount       int32 // shedCount is positive while a listed write has isShed.
 
 	list fairshare.Queue[Queued]
-	args []byte // copies of the arguments of all writes but the large ones
+	args []byte // args has copies of the arguments of all writes but the large ones.
 
-	largeBytes int // in Queued.largeArgs
+	largeBytes int // largeBytes is the total size of all Queued.largeArgs.
 
-	memory membudget.Account // has the size of all arguments
-	// recentRefusals has the Redis connections with a refused write.
+	memory membudget.Account // memory has Bytes, rounded up to a multiple of reservationUnit.
+	// recentRefusals has the Redis connections with a refused write, until a review after its end.
 	recentRefusals map[redisClient]refusal
 
-	replies          *session.Replies
+	replies          *session.Replies // The first scheduleReview sets replies, clock and review.
 	clock            func() int64
-	earliestDeadline int64  // no write has an earlier deadline; 0: none has any
-	review           func() // Writer.review, which would be allocated for each timer
+	earliestDeadline int64  // No write expires before this clock value; 0 means none expires.
+	review           func() // review is Writer.review, which would be allocated for each timer.
 }
 
-// Queued is a write that waits.
+// Queued is a write that waits in a Queue.
 type Queued struct {
 	Call session.Call
 	Code proto.Code
 	ID   proto.WriteID
 
-	// The stored state of its record, once that has been read. For a DUPLICATE, which has several
-	// records, these are their timetags.
+	// WasRead means that a queueRead has put the stored state of its record into Outcome, Value and
+	// Err. For a write of several records it is set when that read starts, which then fills in
+	// Timetags and Err. discardReads clears it.
 	WasRead  bool
 	Outcome  engine.Outcome
 	Value    []byte
 	Timetags []uint64
 	Err      error
 
-	job  *evaluationJob // of a write that needs Redis keys and cannot be evaluated on the loop
-	task Task           // until it has ended, or waits for a mutation
+	// job is set when the write must be evaluated in a lane, and cleared by finishJob.
+	job  *evaluationJob
+	task Task // task is set by Submit, and cleared when it ends or moves to a mutation.
 
-	countsAsWaiting bool // it is counted as waiting in the table's account
-	isShed          bool // it has been refused, but stays listed while a lane refers to the list
-	// holdsReads makes reads wait while a lane evaluates it, since they have spoiled an evaluation.
+	countsAsWaiting bool // It is counted as waiting in the table's account.
+	isShed          bool // It has been refused, but stays listed while Queue.Reading is set.
+	// holdsReads makes reads wait while a lane evaluates it, because an expiry that was observed
+	// has forced a repetition.
 	holdsReads bool
 
-	largeArgs []byte // its arguments, if they exceed maxCopiedArgBytes
+	largeArgs []byte // largeArgs has its arguments if they exceed maxCopiedArgBytes, or is nil.
 
-	argsStart, argsEnd int // of its arguments
-	prefetchEnd        int // end of its range of prefetched records; see prefetchCommand
+	argsStart, argsEnd int // Other arguments are this range of Queue.args.
+	prefetchEnd        int // prefetchEnd is the end of a Redis command's slots in Shard.gets.
 }
 
 // maxQueueBytes bounds the arguments of a queue. Large ones count separately, so that they displace

@@ -9,15 +9,19 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Window holds a partition's mutations in flight. The zero value is ready.
+// Window holds a partition's mutations in flight, from their first write until they are answered.
+// They are committed in the order of their proposal. The zero value is ready.
 type Window struct {
-	Current  *Mutation   // that this turn is building
-	proposed []*Mutation // and not yet answered, oldest first
-	overlay  *overlay    // nil where no atomic operation has come yet
-	pacer    pacer
+	Current  *Mutation   // Current takes new writes until Launch. It is nil if none is being built.
+	proposed []*Mutation // proposed is in the order of proposal, and so of the tokens.
+	// overlay is nil before the first Track. While Tracked, it has all records in flight,
+	// except those of an ingestion.
+	overlay *overlay
+	pacer   pacer
 
-	liveUntil  int64 // the earliest of its mutations
-	needsFence bool  // see Writer.Fence
+	liveUntil int64 // liveUntil is the earliest Mutation.liveUntil in flight other than 0, or 0.
+	// needsFence is set for a new primary by NeedFence, and cleared by the next commit, in Land.
+	needsFence bool
 }
 
 // Len returns the number of proposed mutations.

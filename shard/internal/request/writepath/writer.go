@@ -87,14 +87,18 @@ type Shard struct {
 	work          redis.Work
 	native        redis.NativeWrite
 	flight        observedFlight
-	lastKey       []byte // of the Redis commands that are being prefetched
-	receiptBuffer []byte // see receiptReply
-	spentMicros   int    // by the Redis commands of the current Evaluate
+	lastKey       []byte // lastKey is the latest key of the Redis commands being prefetched.
+	receiptBuffer []byte // receiptBuffer backs the result of receiptReply.
+	spentMicros   int    // spentMicros estimates the work of the current Evaluate.
 }
 
 // Writer makes mutations of the writes of one partition. Plain writes are encoded straight from the
 // frame. An atomic operation, and whatever follows it in the same turn, is queued, so that all of
 // them share one read of the store.
+//
+// A Writer belongs to the loop of its partition. Writes are executed in the order of their arrival,
+// because a write bypasses the queue only while that is empty. Each mutation has a later timestamp
+// than the one before it. Timestamps are in microseconds.
 type Writer struct {
 	Window
 	Queue   Queue
@@ -102,20 +106,22 @@ type Writer struct {
 	Replica Replica
 	Flow    *fairshare.Flow // of the table's writes
 
-	lastTimestamp       int64 // timestamp of the newest mutation, microseconds
-	promisedTimestamp   int64 // later mutations have later timestamps; see Promise
-	maxRecordTimestamp  int64 // upper bound of all records' timestamps
-	maxNonLoadTimestamp int64 // likewise, without the records of bulk loads
+	lastTimestamp     int64 // This is the latest timestamp that was used, reserved or restored.
+	promisedTimestamp int64 // New mutations get later timestamps. It is 0 without a promise.
+	// maxRecordTimestamp is an upper bound of all records' timestamps, so a later DUPLICATE needs
+	// no comparison. maxNonLoadTimestamp leaves out the bulk loads, except those of clients.
+	maxRecordTimestamp  int64
+	maxNonLoadTimestamp int64
 
 	copies  keystore.RawCopies
 	watches *watch.Set // as in the replica's rrdb.Env
 
 	Receipts receipt.Table
-	// followsRejection is set if the write that is being added was evaluated after a mutation that
-	// has been rejected since.
+	// followsRejection is set by Reject, and cleared when mutationWithRoom begins. After that call
+	// it means that the write being added was evaluated after a mutation that is now rejected.
 	followsRejection bool
-	// mayHoldReads is set when a write may rely on a deadline, and cleared by a read that finds
-	// none.
+	// mayHoldReads is set whenever reads may have to wait for a fence, a lane or a mutation that
+	// depends on an expiry. Only MayLimitReads clears it, when it finds none of them.
 	mayHoldReads bool
 }
 
