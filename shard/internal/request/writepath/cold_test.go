@@ -113,3 +113,27 @@ func TestBusyQueueReusesItsBuffer(t *testing.T) {
 		q.Drop(q.Len() - 1)
 	}
 }
+
+func TestOlderDuplicateLosesAlthoughTheReignChangesDuringItsRead(t *testing.T) {
+	for _, changes := range []int{0, 1} {
+		d := newDeposableReplica(t)
+		put := proto.PutRequest{Key: counterKey, Value: []byte("new")}
+		d.w.Write(new(session.Call), proto.CodePut, put.AppendArgs(nil))
+		older := d.w.Current.Timestamp - 5e6
+		d.finalCounter()
+
+		put.Value = []byte("old")
+		var m proto.DuplicateRequest
+		m.Entries.AddDuplicateEntry(&proto.DuplicateEntry{Timestamp: older, ClusterID: 7, Code: proto.CodePut, Args: put.AppendArgs(nil)})
+		d.w.Merge(new(session.Call), m.AppendArgs(nil), older)
+		d.w.Evaluate()
+		if !d.w.Queue.Reading {
+			t.Fatal("the record is not read in a lane")
+		}
+		d.reign += changes
+		d.runLaneJobs()
+		if got := d.finalCounter(); got != "new" || d.w.Queue.Len() > 0 {
+			t.Errorf("after %d changes of reign: %q with %d queued writes, want new", changes, got, d.w.Queue.Len())
+		}
+	}
+}

@@ -101,9 +101,13 @@ func (j *queueRead) Run(time.Duration) bool {
 func (j *queueRead) Finish() (bytes int) {
 	w := j.writer
 	w.Queue.Reading = false
+	if w.Replica.Reign() != j.reign { // another primary may have written meanwhile
+		w.Queue.discardReads()
+		j.keys = nil
+	}
 	for k, at := range j.keys {
-		if at.write >= w.Queue.Len() || w.Replica.Reign() != j.reign {
-			break // the queue was rejected meanwhile, or this replica was not primary throughout
+		if at.write >= w.Queue.Len() {
+			break // the queue was rejected meanwhile
 		}
 		q := w.Queue.At(at.write)
 		if rrdb.HasSeveral(q.Code) {
