@@ -11,12 +11,10 @@ import (
 	"pegasus/engine/encryption"
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/storage/datadir"
 )
 
@@ -125,26 +123,8 @@ func (c *cluster) served(id, partitions int32) {
 	c.t.Helper()
 	for i := range partitions {
 		g := proto.GPID{App: id, Part: i}
-		testenv.Eventually(c.t, g.String()+" is served", func() bool {
-			return onPartition(c.node, g, func(p *partition) bool { return p != nil && p.mayRead(false) })
-		})
+		testenv.Eventually(c.t, g.String()+" is served", func() bool { return c.node.Serves(g) })
 	}
-}
-
-// onShard runs fn on the loop of a shard and waits for it.
-func onShard(n *Node, i int, fn func(*Shard)) {
-	done := make(chan struct{})
-	sh := n.shards[i]
-	if err := sh.loop.DoMust(func() { defer close(done); fn(sh) }); err != nil {
-		panic(err)
-	}
-	<-done
-}
-
-// onPartition runs fn with the partition, or nil, on its owner's loop.
-func onPartition[T any](n *Node, g proto.GPID, fn func(*partition) T) (v T) {
-	onShard(n, int(n.owner(g).id), func(sh *Shard) { v = fn(sh.partitions[g]) })
-	return v
 }
 
 // quiet waits until every admitted request has been answered or silenced exactly once and nothing is held any more.
@@ -156,36 +136,8 @@ func (c *cluster) quiet() {
 			c.t.Logf("last seen: %s", why)
 		}
 	}()
-	for i := range c.node.shards {
-		testenv.Eventually(c.t, "shard is quiet", func() bool {
-			why = ""
-			onShard(c.node, i, func(sh *Shard) { why = sh.unquiet() })
-			return why == ""
-		})
-	}
-}
-
-func (sh *Shard) unquiet() (why string) {
-	sh.loop.EachSession(func(s *loop.Session) {
-		if st, ok := s.State.(*session.State); ok && st.InFlight != 0 {
-			why = "session with " + strconv.Itoa(st.InFlight) + " in flight"
-		}
+	testenv.Eventually(c.t, "the node is quiet", func() bool {
+		why = c.node.Unquiet()
+		return why == ""
 	})
-	if len(sh.gets.Waiting()) > 0 {
-		why = "gets are waiting"
-	}
-	for g, p := range sh.partitions {
-		p.settle() // what is gathered would wait for a second
-		switch {
-		case p.writes.Leftover() != "" || p.committed.Len() > 0:
-			why = g.String() + " has mutations in flight; " + p.writes.Leftover()
-		case p.writes.Queue.Len() > 0 || p.writes.Queue.Reading:
-			why = g.String() + " has requests waiting"
-		case p.held != nil && len(p.held.list) > 0:
-			why = g.String() + " holds reads"
-		case p.life.Busy():
-			why = g.String() + " is in use"
-		}
-	}
-	return why
 }

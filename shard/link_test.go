@@ -2,6 +2,7 @@ package shard
 
 import (
 	"maps"
+	"strconv"
 	"testing"
 	"time"
 
@@ -72,7 +73,7 @@ func TestLinkSurvivesAnythingOnTheMetaPort(t *testing.T) {
 	wrong.with(func() { wrong.cluster = "another" })
 	good := newFakeMeta(t)
 	dead := heldport.Take(t, 1)
-	opts := testOptions(t, t.TempDir(), 1, "127.0.0.1:"+seqName(dead), wrong.addr(), good.addr())
+	opts := testOptions(t, t.TempDir(), 1, "127.0.0.1:"+strconv.Itoa(dead), wrong.addr(), good.addr())
 	n, err := Start(opts)
 	if err != nil {
 		t.Fatal(err)

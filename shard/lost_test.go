@@ -81,7 +81,7 @@ func TestMissingDiskCostsNothing(t *testing.T) {
 			served := 0
 			for i := range int32(4) {
 				g := proto.GPID{App: 1, Part: i}
-				if onPartition(c.node, g, func(p *partition) bool { return p != nil }) {
+				if c.node.Holds(g) {
 					served++
 					continue
 				}
@@ -125,11 +125,11 @@ func TestLostReplicasLeaveTheLog(t *testing.T) {
 		return len(names)
 	}
 	here := proto.GPID{App: 1}
-	for onPartition(c.node, here, func(p *partition) bool { return p == nil }) {
+	for !c.node.Holds(here) {
 		here.Part++
 	}
 	testenv.Eventually(t, here.String()+" is served", func() bool { // those before it may be on the disk that is lost
-		return onPartition(c.node, here, func(p *partition) bool { return p != nil && p.mayRead(false) })
+		return c.node.Serves(here)
 	})
 	key := "a"
 	for g, _ := partOf(1, 4, key); g != here; g, _ = partOf(1, 4, key) {

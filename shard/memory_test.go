@@ -39,7 +39,7 @@ func newBudgeted(t *testing.T) *budgeted {
 	})
 	door.of(c.meta)
 	c.table(1, 4, nil)
-	b := &budgeted{cluster: c, memory: c.node.opts.Limits.memory, client: redistest.Dial(t, c.opts.Redis.Listen)}
+	b := &budgeted{cluster: c, memory: c.node.Memory(), client: redistest.Dial(t, c.opts.Redis.Listen)}
 	testenv.Eventually(t, "the Redis port knows the table", func() bool { return b.client.Do("set small v") == "+OK\r\n" })
 	return b
 }

@@ -41,7 +41,7 @@ func TestLargeRepliesShareMemory(t *testing.T) {
 	other := c.dial()
 	all := fillRange(other, "big", 40, 50<<10) // 2 MB
 	g, h := partOf(1, 2, "big")
-	memory := c.node.opts.Limits.memory
+	memory := c.node.Memory()
 
 	var stalled []*testClient
 	for i := range 6 { // half of them with another loop than the one that owns the partition
@@ -101,7 +101,7 @@ func TestReadsWithoutRoom(t *testing.T) {
 	cl := c.dial()
 	all := fillRange(cl, "big", 60, 10<<10)
 	g, h := partOf(1, 2, "big")
-	memory, nobody := c.node.opts.Limits.memory, membudget.Conn{Shard: 99}
+	memory, nobody := c.node.Memory(), membudget.Conn{Shard: 99}
 	memory.Hold(nobody, 8<<20)
 
 	m := proto.GetScannerRequest{Start: rawKey("big", ""), StartInclusive: true, Stop: rawKey("bih", "")}

@@ -132,7 +132,7 @@ func TestDamagedReplicaFailsAlone(t *testing.T) {
 			cl := c.dial()
 			for _, part := range []int32{0, 2} {
 				testenv.Eventually(t, "neighbours serve", func() bool {
-					return onPartition(c.node, proto.GPID{App: 1, Part: part}, func(p *partition) bool { return p.mayRead(false) })
+					return c.node.Serves(proto.GPID{App: 1, Part: part})
 				})
 			}
 			failures := 0
@@ -196,7 +196,7 @@ func TestDamagedLogRecordFailsItsPartition(t *testing.T) {
 	for i := range int32(3) {
 		if g := (proto.GPID{App: 1, Part: i}); g != bad {
 			testenv.Eventually(t, "neighbours serve", func() bool {
-				return onPartition(c.node, g, func(p *partition) bool { return p.mayRead(false) })
+				return c.node.Serves(g)
 			})
 		}
 	}

@@ -82,7 +82,7 @@ func (c *cluster) tell(b *access.Snapshot) {
 	text := proto.Marshal(nil, b)
 	c.meta.with(func() { c.meta.access = text })
 	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 2, Access: text})
-	testenv.Eventually(c.t, "the book is in force", func() bool { return c.node.guard.Rules().Revision() == b.Revision })
+	testenv.Eventually(c.t, "the book is in force", func() bool { return c.opts.Login.Rules().Revision() == b.Revision })
 }
 
 // enter connects, and logs in if there is a name.

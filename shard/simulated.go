@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strconv"
 
 	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/identity"
@@ -99,4 +101,64 @@ func (sh *Shard) leftovers() (list []string) {
 		}
 	}
 	return list
+}
+
+// Holds reports whether the running server has a replica of a partition, in any state.
+func (n *Node) Holds(g proto.GPID) bool {
+	return onPartition(n, g, func(p *partition) bool { return p != nil })
+}
+
+// Serves reports whether the running server takes reads of a partition as its primary.
+func (n *Node) Serves(g proto.GPID) bool {
+	return onPartition(n, g, func(p *partition) bool { return p != nil && p.mayRead(false) })
+}
+
+// Unquiet names a request or mutation that the running server has not finished, or returns "".
+// Like a read, it first applies the committed mutations.
+func (n *Node) Unquiet() (why string) {
+	for i := 0; i < len(n.shards) && why == ""; i++ {
+		onShard(n, i, func(sh *Shard) { why = sh.unquiet() })
+	}
+	return why
+}
+
+func (sh *Shard) unquiet() (why string) {
+	sh.loop.EachSession(func(s *loop.Session) {
+		if st, ok := s.State.(*session.State); ok && st.InFlight != 0 {
+			why = "session with " + strconv.Itoa(st.InFlight) + " in flight"
+		}
+	})
+	if len(sh.gets.Waiting()) > 0 {
+		why = "gets are waiting"
+	}
+	for g, p := range sh.partitions {
+		p.settle() // what is gathered would wait for a second
+		switch {
+		case p.writes.Leftover() != "" || p.committed.Len() > 0:
+			why = g.String() + " has mutations in flight; " + p.writes.Leftover()
+		case p.writes.Queue.Len() > 0 || p.writes.Queue.Reading:
+			why = g.String() + " has requests waiting"
+		case p.held != nil && len(p.held.list) > 0:
+			why = g.String() + " holds reads"
+		case p.life.Busy():
+			why = g.String() + " is in use"
+		}
+	}
+	return why
+}
+
+// onShard runs fn on the loop of a shard and waits for it.
+func onShard(n *Node, i int, fn func(*Shard)) {
+	done := make(chan struct{})
+	sh := n.shards[i]
+	if err := sh.loop.DoMust(func() { defer close(done); fn(sh) }); err != nil {
+		panic(err)
+	}
+	<-done
+}
+
+// onPartition runs fn with the partition, or nil, on its owner's loop.
+func onPartition[T any](n *Node, g proto.GPID, fn func(*partition) T) (v T) {
+	onShard(n, int(n.owner(g).id), func(sh *Shard) { v = fn(sh.partitions[g]) })
+	return v
 }
