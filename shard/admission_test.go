@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
 )
 
 // Clients that send no hash are judged by the key that their request is about. Scans are of no key.
@@ -52,4 +53,90 @@ func TestLargeWritesOfOtherClusters(t *testing.T) {
 	s.finish()
 	s.want(theirs, proto.ErrOK)
 	s.want(ours, proto.ErrInvalidData)
+}
+
+func TestAdmission(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, func(o *Options) { o.Limits.MaxWrite = 1000 })
+	c.table(1, 2, nil)
+	cl := c.dial()
+	g, h := partOf(1, 2, "k")
+	cl.put(1, 2, "k", "s", "v")
+	get := func() proto.ErrCode {
+		r := cl.call(proto.CodeGet, g, h, keyArgs("k", "s"))
+		return r.Code()
+	}
+	put := func() proto.ErrCode {
+		r := cl.call(proto.CodePut, g, h, putArgs("k", "s", "v"))
+		return r.Code()
+	}
+	env := func(k, v string) {
+		c.meta.setEnvs(1, map[string]string{k: v})
+		for i := range int32(2) {
+			testenv.Eventually(t, "envs arrive", func() bool {
+				return onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) bool { return p.app.Envs[k] == v })
+			})
+		}
+	}
+	for _, tc := range []struct {
+		env      string
+		get, put proto.ErrCode
+		_        struct{}
+	}{
+		{env: "reconfig*read", get: proto.ErrInvalidState, put: proto.ErrOK},
+		{env: "reconfig*write", get: proto.ErrOK, put: proto.ErrInvalidState},
+		{env: "reconfig*all", get: proto.ErrInvalidState, put: proto.ErrInvalidState},
+		{env: "nonsense", get: proto.ErrOK, put: proto.ErrOK},
+		{env: "", get: proto.ErrOK, put: proto.ErrOK},
+	} {
+		env("replica.deny_client_request", tc.env)
+		if e := get(); e != tc.get {
+			t.Errorf("%q: get says %v, want %v", tc.env, e, tc.get)
+		}
+		if e := put(); e != tc.put {
+			t.Errorf("%q: put says %v, want %v", tc.env, e, tc.put)
+		}
+	}
+	// Refused in silence: the next reply is that of another request, and the session owes nothing.
+	env("replica.deny_client_request", "timeout*all")
+	for _, via := range []*testClient{c.dialShard(0), c.dialShard(1)} {
+		via.add(proto.CodeGet, g, h, keyArgs("k", "s"))
+		via.add(proto.CodePut, g, h, putArgs("k", "s", "v"))
+		r := via.call(proto.CodeNegotiation, proto.GPID{}, 0, noArgs)
+		if r.Seq != via.seq {
+			t.Errorf("reply to %d", r.Seq)
+		}
+	}
+	c.quiet()
+	env("replica.deny_client_request", "")
+
+	if r := cl.call(proto.CodePut, g, h, putArgs("k", "s", strings.Repeat("x", 1000))); r.Code() != proto.ErrInvalidData {
+		t.Errorf("put above max_write: %v", r.Code())
+	}
+	env("replica.split.validate_partition_hash", "true")
+	if e := get(); e != proto.ErrOK {
+		t.Errorf("right hash: %v", e)
+	}
+	r := cl.call(proto.CodeGet, g, h+1, keyArgs("k", "s"))
+	if r.Code() != proto.ErrParentPartitionMisused {
+		t.Errorf("wrong hash: %v", r.Code())
+	}
+	for _, tc := range []struct {
+		code proto.Code
+		g    proto.GPID
+		want proto.ErrCode
+	}{
+		{proto.CodeGet, proto.GPID{App: 9, Part: 0}, proto.ErrObjectNotFound},
+		{proto.CodeGet, proto.GPID{App: 1, Part: 77}, proto.ErrObjectNotFound},
+		{proto.CodeGet, proto.GPID{App: 1, Part: -5}, proto.ErrObjectNotFound},
+		{proto.CodeGet, proto.GPID{App: -1, Part: 0}, proto.ErrHandlerNotFound},
+		{proto.CodeCMCreateApp, proto.GPID{}, proto.ErrHandlerNotFound},
+		{proto.CodeQueryDiskInfo, proto.GPID{}, proto.ErrOK},
+		{proto.CodeBulkLoad, g, proto.ErrNotImplemented},
+	} {
+		if r := cl.call(tc.code, tc.g, 0, keyArgs("k", "s")); r.Code() != tc.want {
+			t.Errorf("%v for %v: %v, want %v", tc.code, tc.g, r.Code(), tc.want)
+		}
+	}
+	c.quiet()
 }

@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // servingAlone starts a server with the primary of partition 1.0. Its meta then falls silent, so
@@ -328,4 +329,64 @@ func TestAssignmentWithoutServersKeepsThePeers(t *testing.T) {
 			t.Error("the peer was forgotten")
 		}
 	})
+}
+
+func TestDropAndRecallInQuickSuccession(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.table(1, 4, map[string]string{"default_ttl": "3600"})
+	fill(c.dial(), 1, 4, 20, "v")
+	for range 5 {
+		c.meta.setStatus(1, proto.AppDropped)
+		c.meta.setStatus(1, proto.AppAvailable)
+		c.served(1, 4)
+	}
+	// What was served may still have been the table before the last drop. This comes after it.
+	c.meta.setEnvs(1, map[string]string{"default_ttl": "3601"})
+	for i := range int32(4) {
+		testenv.Eventually(t, "the newest settings are there", func() bool {
+			return onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) bool {
+				return p != nil && p.settings.DefaultTTL == 3601 && p.mayRead(false)
+			})
+		})
+	}
+	checkFill(c.dial(), 1, 4, 20, "v")
+	c.quiet()
+}
+
+// Configurations that come out of order: the newest stands, and the ballot on disk never goes back.
+func TestStaleConfigurationIsIgnored(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.table(1, 1, nil)
+	g := proto.GPID{App: 1}
+	me := c.node.ID()
+	config := func(b proto.Ballot, who proto.NodeID) proto.PartitionConfig {
+		return proto.PartitionConfig{GPID: g, Ballot: b, Primary: who}
+	}
+	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 5, Partitions: []proto.PartitionConfig{
+		config(7, me), config(5, proto.NodeID{9}), config(6, proto.NodeID{9}), config(1, proto.NodeID{9}),
+	}})
+	testenv.Eventually(t, "the newest is adopted", func() bool {
+		return onPartition(c.node, g, func(p *partition) bool { return p.assigned.Durable() == 7 && p.replica.Ballot() == 7 })
+	})
+	c.quiet()
+	c.dial().put(1, 1, "k", "s", "v")
+	r, err := onPartition(c.node, g, func(p *partition) datadir.Replica { return p.dir }).ReadRecord()
+	if err != nil || r.Ballot != 7 {
+		t.Errorf("on disk: ballot %d, %v", r.Ballot, err)
+	}
+	// Taken away: not served, then given back.
+	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 6, Partitions: []proto.PartitionConfig{config(8, proto.NodeID{9})}})
+	cl := c.dial()
+	testenv.Eventually(t, "the role is gone", func() bool {
+		r := cl.call(proto.CodeGet, g, 0, keyArgs("k", "s"))
+		return r.Code() == proto.ErrInvalidState
+	})
+	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 7, Partitions: []proto.PartitionConfig{config(9, me)}})
+	c.served(1, 1)
+	if v, ok := cl.get(1, 1, "k", "s"); !ok || v != "v" {
+		t.Errorf("after the role came back: %q, %v", v, ok)
+	}
+	c.quiet()
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/engine"
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
@@ -65,5 +66,33 @@ func TestLargeReadsOfARestrictedTableArePaced(t *testing.T) {
 	testenv.Eventually(t, "a lane has counted the read", func() bool { return short.Stats().Done+long.Stats().Done > 0 })
 	if short.Stats().Done > 0 {
 		t.Error("it ran as a short read")
+	}
+}
+
+// Many large values asked for in one turn are read in portions, and are no failure of the store.
+func TestManyLargeGetsInOneTurn(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.table(1, 1, nil)
+	cl := c.dial()
+	value := strings.Repeat("y", 900<<10)
+	cl.put(1, 1, "big", "s", value)
+	g, h := partOf(1, 1, "big")
+	n := 1500 // more than a gigabyte in all
+	if raceEnabled || testing.Short() {
+		n = 150
+	}
+	for range n {
+		cl.add(proto.CodeGet, g, h, keyArgs("big", "s"))
+	}
+	go cl.conn.Write(cl.out)
+	for i := range n {
+		if v, ok := cl.value(cl.recv()); !ok || v != value {
+			t.Fatalf("get %d: %d bytes, %v", i, len(v), ok)
+		}
+	}
+	c.quiet()
+	if kept := onPartition(c.node, g, func(p *partition) int { return p.shard.gets.Kept() }); kept > engine.MaxKept {
+		t.Errorf("%d bytes kept", kept)
 	}
 }

@@ -45,3 +45,25 @@ func TestHelloDescribesTables(t *testing.T) {
 		t.Errorf("remembered: %+v", b)
 	}
 }
+
+// What was asked and not answered is asked again on the next connection.
+func TestLinkAsksAgain(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.meta.with(func() { c.meta.holdAcks = true })
+	c.meta.table(1, 3, nil)
+	testenv.Eventually(t, "the node has asked", func() bool {
+		n := 0
+		onShard(c.node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
+		return n == 3
+	})
+	c.meta.with(func() { c.meta.holdAcks = false })
+	c.meta.hangUp()
+	c.served(1, 3)
+	testenv.Eventually(t, "nothing is open", func() bool {
+		n := 1
+		onShard(c.node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
+		return n == 0
+	})
+	c.quiet()
+}

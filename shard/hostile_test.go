@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/engine"
 	"pegasus/netcore/proto"
 )
 
@@ -184,32 +183,4 @@ func TestSessionsThatLeaveEarly(t *testing.T) {
 		}
 	}
 	c.quiet()
-}
-
-// Many large values asked for in one turn are read in portions, and are no failure of the store.
-func TestManyLargeGetsInOneTurn(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	cl := c.dial()
-	value := strings.Repeat("y", 900<<10)
-	cl.put(1, 1, "big", "s", value)
-	g, h := partOf(1, 1, "big")
-	n := 1500 // more than a gigabyte in all
-	if raceEnabled || testing.Short() {
-		n = 150
-	}
-	for range n {
-		cl.add(proto.CodeGet, g, h, keyArgs("big", "s"))
-	}
-	go cl.conn.Write(cl.out)
-	for i := range n {
-		if v, ok := cl.value(cl.recv()); !ok || v != value {
-			t.Fatalf("get %d: %d bytes, %v", i, len(v), ok)
-		}
-	}
-	c.quiet()
-	if kept := onPartition(c.node, g, func(p *partition) int { return p.shard.gets.Kept() }); kept > engine.MaxKept {
-		t.Errorf("%d bytes kept", kept)
-	}
 }

@@ -9,7 +9,6 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
-	"pegasus/shard/internal/storage/datadir"
 )
 
 func hostPort(t *testing.T, addr string) proto.HostPort {
@@ -95,65 +94,6 @@ func TestLinkSurvivesAnythingOnTheMetaPort(t *testing.T) {
 		}
 	})
 	testenv.Eventually(t, "the link comes back", func() bool { return good.greeted() > before })
-}
-
-// What was asked and not answered is asked again on the next connection.
-func TestLinkAsksAgain(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 2)
-	c.meta.with(func() { c.meta.holdAcks = true })
-	c.meta.table(1, 3, nil)
-	testenv.Eventually(t, "the node has asked", func() bool {
-		n := 0
-		onShard(c.node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
-		return n == 3
-	})
-	c.meta.with(func() { c.meta.holdAcks = false })
-	c.meta.hangUp()
-	c.served(1, 3)
-	testenv.Eventually(t, "nothing is open", func() bool {
-		n := 1
-		onShard(c.node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
-		return n == 0
-	})
-	c.quiet()
-}
-
-// Configurations that come out of order: the newest stands, and the ballot on disk never goes back.
-func TestStaleConfigurationIsIgnored(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	g := proto.GPID{App: 1}
-	me := c.node.ID()
-	config := func(b proto.Ballot, who proto.NodeID) proto.PartitionConfig {
-		return proto.PartitionConfig{GPID: g, Ballot: b, Primary: who}
-	}
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 5, Partitions: []proto.PartitionConfig{
-		config(7, me), config(5, proto.NodeID{9}), config(6, proto.NodeID{9}), config(1, proto.NodeID{9}),
-	}})
-	testenv.Eventually(t, "the newest is adopted", func() bool {
-		return onPartition(c.node, g, func(p *partition) bool { return p.assigned.Durable() == 7 && p.replica.Ballot() == 7 })
-	})
-	c.quiet()
-	c.dial().put(1, 1, "k", "s", "v")
-	r, err := onPartition(c.node, g, func(p *partition) datadir.Replica { return p.dir }).ReadRecord()
-	if err != nil || r.Ballot != 7 {
-		t.Errorf("on disk: ballot %d, %v", r.Ballot, err)
-	}
-	// Taken away: not served, then given back.
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 6, Partitions: []proto.PartitionConfig{config(8, proto.NodeID{9})}})
-	cl := c.dial()
-	testenv.Eventually(t, "the role is gone", func() bool {
-		r := cl.call(proto.CodeGet, g, 0, keyArgs("k", "s"))
-		return r.Code() == proto.ErrInvalidState
-	})
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 7, Partitions: []proto.PartitionConfig{config(9, me)}})
-	c.served(1, 1)
-	if v, ok := cl.get(1, 1, "k", "s"); !ok || v != "v" {
-		t.Errorf("after the role came back: %q, %v", v, ok)
-	}
-	c.quiet()
 }
 
 // A node whose meta group is gone serves on, and stops in time.

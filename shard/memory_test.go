@@ -10,13 +10,10 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
-	"pegasus/netcore/access"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/limits/membudget"
-	"pegasus/shard/internal/request/session"
 )
 
 const (
@@ -310,26 +307,4 @@ func TestBlockedClientWithUnreadInputLeavesNoWaiter(t *testing.T) {
 	b.awaitReleased(membudget.Input, 2*testKind)
 	b.expect("rpush q job", ":1")
 	b.expect("lpop q", "$3\r\njob")
-}
-
-func TestOnlyServersAreExemptAsRelays(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, guarded(t, access.Required))
-	cl, sh := c.dial(), c.node.shards[0]
-	frame, mark := proto.AppendRequest(nil, proto.CodeGet, part0, 1, 10_000, 0)
-	cl.out = proto.FinishRelayed(keyArgs("h", "s")(frame), mark, "")
-	cl.flush()
-	cl.recv()
-	relays := make(chan bool, 1)
-	sh.call(func() {
-		found := false
-		sh.loop.EachSession(func(s *loop.Session) {
-			st, ok := s.State.(*session.State)
-			found = found || ok && st.Relays
-		})
-		relays <- found
-	})
-	if <-relays {
-		t.Error("a client without a login counts as a relaying server")
-	}
 }

@@ -12,11 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/observability/meter"
-	"pegasus/shard/internal/observability/monitor"
-	"pegasus/shard/internal/storage/datadir"
 )
 
 func (c *cluster) page(path string) (status int, body string) {
@@ -37,20 +33,6 @@ func pageOf(t testing.TB, server, path string) (status int, body string) {
 		t.Fatal(err)
 	}
 	return resp.StatusCode, string(b)
-}
-
-// A server tells the data version of every replica that it has, not only of those that it leads.
-func TestDataVersionOfSecondaries(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t, []int{1, 1})
-	g.meta.groupTable(1, 2, 2)
-	g.full(1, 2, 2)
-	for _, m := range g.nodes {
-		testenv.Eventually(t, "the page lists both replicas", func() bool {
-			_, body := pageOf(t, m.opts.Listen, "/replica/data_version?app_id=1")
-			return body == `{"0":{"data_version":"1"},"1":{"data_version":"1"}}`+"\n"
-		})
-	}
 }
 
 // sample returns the value of a series in Prometheus' text format; ok is false when it is not there.
@@ -120,45 +102,6 @@ func TestPrometheusMetrics(t *testing.T) {
 	_, text = c.page("/metrics/partitions")
 	if n := strings.Count(text, "pegasus_partition_committed_decree{"); n != 4 {
 		t.Errorf("%d replicas among the metrics of replicas", n)
-	}
-}
-
-// endPeriodAfter ends the collector's period once it has counted so many puts. The period also
-// ends by itself, every ten seconds, so it may not have all of the newest puts.
-func (c *cluster) endPeriodAfter(puts uint64) {
-	c.t.Helper()
-	testenv.Eventually(c.t, "the puts are counted", func() bool {
-		n := uint64(0)
-		c.node.collector.Look(func(r *monitor.Replica) {
-			if m := r.Kinds[meter.Put]; m != nil {
-				n += m.Latency.Count()
-			}
-		})
-		return n == puts
-	})
-	c.node.collector.EndPeriod()
-}
-
-func TestPercentilesAreOfTheLastPeriod(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	cl := c.dial()
-	g, puts := proto.GPID{App: 1}, uint64(0)
-	var load *monitor.Load
-	testenv.Eventually(t, "a period with writes", func() bool {
-		fill(cl, 1, 1, 20, "v")
-		puts += 20
-		c.endPeriodAfter(puts)
-		load = c.node.collector.Recent(g)
-		return load.WriteP50 > 0
-	})
-	if load.WriteP99 < load.WriteP50 || load.ReadP99 != 0 {
-		t.Errorf("in the period of the writes: %+v", load)
-	}
-	c.endPeriodAfter(puts)
-	if load := c.node.collector.Recent(g); load.WriteP50 != 0 || load.WriteP99 != 0 || load.ReadP99 != 0 {
-		t.Errorf("in a period without writes: %+v", load)
 	}
 }
 
@@ -289,73 +232,5 @@ func TestPagesInOrder(t *testing.T) {
 	}
 	if n := strings.Count(string(all), "HTTP/1.1 "); n != 4 {
 		t.Errorf("%d answers, want 4", n)
-	}
-}
-
-// Filling in a snapshot again costs the loop copies and no memory.
-func TestSnapshotAllocatesNothing(t *testing.T) {
-	if raceEnabled {
-		t.Skip("the race detector allocates")
-	}
-	h := newHot(t, proto.CodeGet, keyArgs("h", "k"), 16)
-	back := make(chan *monitor.Snapshot, 1)
-	a, ask := monitor.NewSnapshot(0, back), newSnapshotAsked()
-	ask.to = a
-	h.do(func() {
-		fill := func() {
-			h.serve()
-			h.replied()
-			a.Renew(false)
-			ask.deliver(h.sh)
-			<-back
-		}
-		fill()
-		allocs := 1e9
-		for range 5 {
-			allocs = min(allocs, testing.AllocsPerRun(200, fill))
-		}
-		if allocs != 0 {
-			t.Errorf("%v allocations per snapshot", allocs)
-		}
-	})
-	if n := a.Replicas[proto.GPID{App: 1}].Kinds[meter.Get].Latency.Count(); n == 0 {
-		t.Errorf("%d gets counted", n)
-	}
-}
-
-// BenchmarkSnapshot is what a shard of that many replicas pays once a second, when all have served
-// gets and puts since.
-func BenchmarkSnapshot(b *testing.B) {
-	for _, replicas := range []int{10, 1000} {
-		b.Run(strconv.Itoa(replicas), func(b *testing.B) {
-			h := newHot(b, proto.CodeGet, keyArgs("h", "k"), 1)
-			back := make(chan *monitor.Snapshot, 1)
-			a, ask := monitor.NewSnapshot(0, back), newSnapshotAsked()
-			ask.to = a
-			h.do(func() {
-				var all []*partition
-				for i := range replicas {
-					p := newPartition(h.sh, proto.GPID{App: 2, Part: int32(i)}, datadir.Replica{})
-					p.meter[meter.Get], p.meter[meter.Put] = new(meter.Requests), new(meter.Requests)
-					h.sh.partitions[p.gpid] = p
-					all = append(all, p)
-				}
-				b.ReportAllocs()
-				b.ResetTimer()
-				for range b.N {
-					for _, p := range all {
-						p.meter[meter.Get].Bytes++
-						p.meter[meter.Put].Bytes++
-					}
-					a.Renew(false)
-					ask.deliver(h.sh)
-					<-back
-				}
-				b.StopTimer()
-				for _, p := range all {
-					delete(h.sh.partitions, p.gpid)
-				}
-			})
-		})
 	}
 }

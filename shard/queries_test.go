@@ -374,3 +374,17 @@ func TestMigrationThatFails(t *testing.T) {
 	}
 	g.same(1, 1)
 }
+
+// A server tells the data version of every replica that it has, not only of those that it leads.
+func TestDataVersionOfSecondaries(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, []int{1, 1})
+	g.meta.groupTable(1, 2, 2)
+	g.full(1, 2, 2)
+	for _, m := range g.nodes {
+		testenv.Eventually(t, "the page lists both replicas", func() bool {
+			_, body := pageOf(t, m.opts.Listen, "/replica/data_version?app_id=1")
+			return body == `{"0":{"data_version":"1"},"1":{"data_version":"1"}}`+"\n"
+		})
+	}
+}

@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/netcore/access"
+	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/request/session"
 )
 
 // leadBy hands a partition of table 1 over to a member.
@@ -231,4 +234,69 @@ func scannedKeys(r proto.ScanResponse) (keys []string) {
 		keys = append(keys, string(list.KeyValue().Key))
 	}
 	return keys
+}
+
+// A server that relays a request names its user, and the primary authorizes it.
+func TestRelayedForAUser(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, []int{2, 1}, patientTiming, guarded(t, access.Required))
+	g.meta.groupTable(1, 1, 2)
+	g.full(1, 1, 2)
+	first, second := g.nodes[0], g.nodes[1]
+	if g.primary(part0) != first {
+		g.leadBy(first)
+	}
+	book := bookOf(t, 5)
+	for i := range book.Grants {
+		book.Grants[i].On = "*"
+	}
+	lax := *book
+	lax.Grants = []access.Grant{{To: access.Everyone, On: "*", Rights: proto.RightRead | proto.RightWrite}}
+	first.opts.Login.Install(&lax)
+	second.opts.Login.Install(book)
+	enter := func(name string) *testClient {
+		t.Helper()
+		cl := dialNode(t, first.opts.Listen)
+		if err := cl.logIn(name, name); err != nil {
+			t.Fatal(err)
+		}
+		if code := cl.code(proto.CodePut, putArgs("h", name, "v")); code != proto.ErrOK {
+			t.Fatalf("%s at the primary: %v", name, code)
+		}
+		return cl
+	}
+	reader, writer := enter("reader"), enter("writer")
+	g.leadBy(second)
+	testenv.Eventually(t, "a write is passed on", func() bool { return writer.code(proto.CodePut, putArgs("h", "s", "v")) == proto.ErrOK })
+	testenv.Eventually(t, "a read is passed on", func() bool { return reader.code(proto.CodeGet, keyArgs("h", "s")) == proto.ErrOK })
+	var code proto.ErrCode
+	testenv.Eventually(t, "the write is not rejected for a stall", func() bool {
+		code = reader.code(proto.CodePut, putArgs("h", "s", "v"))
+		return code != proto.ErrInvalidState
+	})
+	if code != proto.ErrACLDeny {
+		t.Errorf("a write of a reader that was passed on: %v", code)
+	}
+}
+
+func TestOnlyServersAreExemptAsRelays(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, guarded(t, access.Required))
+	cl, sh := c.dial(), c.node.shards[0]
+	frame, mark := proto.AppendRequest(nil, proto.CodeGet, part0, 1, 10_000, 0)
+	cl.out = proto.FinishRelayed(keyArgs("h", "s")(frame), mark, "")
+	cl.flush()
+	cl.recv()
+	relays := make(chan bool, 1)
+	sh.call(func() {
+		found := false
+		sh.loop.EachSession(func(s *loop.Session) {
+			st, ok := s.State.(*session.State)
+			found = found || ok && st.Relays
+		})
+		relays <- found
+	})
+	if <-relays {
+		t.Error("a client without a login counts as a relaying server")
+	}
 }

@@ -280,29 +280,6 @@ func TestStopWhileReplicasOpenAndClose(t *testing.T) {
 	}
 }
 
-func TestDropAndRecallInQuickSuccession(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 2)
-	c.table(1, 4, map[string]string{"default_ttl": "3600"})
-	fill(c.dial(), 1, 4, 20, "v")
-	for range 5 {
-		c.meta.setStatus(1, proto.AppDropped)
-		c.meta.setStatus(1, proto.AppAvailable)
-		c.served(1, 4)
-	}
-	// What was served may still have been the table before the last drop. This comes after it.
-	c.meta.setEnvs(1, map[string]string{"default_ttl": "3601"})
-	for i := range int32(4) {
-		testenv.Eventually(t, "the newest settings are there", func() bool {
-			return onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) bool {
-				return p != nil && p.settings.DefaultTTL == 3601 && p.mayRead(false)
-			})
-		})
-	}
-	checkFill(c.dial(), 1, 4, 20, "v")
-	c.quiet()
-}
-
 func TestStartRefuses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -367,49 +367,6 @@ func TestLoginsAllowed(t *testing.T) {
 	}
 }
 
-// A server that relays a request names its user, and the primary authorizes it.
-func TestRelayedForAUser(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t, []int{2, 1}, patientTiming, guarded(t, access.Required))
-	g.meta.groupTable(1, 1, 2)
-	g.full(1, 1, 2)
-	first, second := g.nodes[0], g.nodes[1]
-	if g.primary(part0) != first {
-		g.leadBy(first)
-	}
-	book := bookOf(t, 5)
-	for i := range book.Grants {
-		book.Grants[i].On = "*"
-	}
-	lax := *book
-	lax.Grants = []access.Grant{{To: access.Everyone, On: "*", Rights: proto.RightRead | proto.RightWrite}}
-	first.opts.Login.Install(&lax)
-	second.opts.Login.Install(book)
-	enter := func(name string) *testClient {
-		t.Helper()
-		cl := dialNode(t, first.opts.Listen)
-		if err := cl.logIn(name, name); err != nil {
-			t.Fatal(err)
-		}
-		if code := cl.code(proto.CodePut, putArgs("h", name, "v")); code != proto.ErrOK {
-			t.Fatalf("%s at the primary: %v", name, code)
-		}
-		return cl
-	}
-	reader, writer := enter("reader"), enter("writer")
-	g.leadBy(second)
-	testenv.Eventually(t, "a write is passed on", func() bool { return writer.code(proto.CodePut, putArgs("h", "s", "v")) == proto.ErrOK })
-	testenv.Eventually(t, "a read is passed on", func() bool { return reader.code(proto.CodeGet, keyArgs("h", "s")) == proto.ErrOK })
-	var code proto.ErrCode
-	testenv.Eventually(t, "the write is not rejected for a stall", func() bool {
-		code = reader.code(proto.CodePut, putArgs("h", "s", "v"))
-		return code != proto.ErrInvalidState
-	})
-	if code != proto.ErrACLDeny {
-		t.Errorf("a write of a reader that was passed on: %v", code)
-	}
-}
-
 // Invalid input in place of a login ends only the sender's connection.
 func TestStrangersAtTheDoor(t *testing.T) {
 	t.Parallel()

@@ -1,11 +1,13 @@
 package shard
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 	"time"
 
 	"pegasus/consensus"
+	"pegasus/engine"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
@@ -166,4 +168,67 @@ func TestDiscardedBatchRepeatsNoRecord(t *testing.T) {
 			t.Errorf("a former primary answers %+v", batch)
 		}
 	}
+}
+
+func TestScanContexts(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, func(o *Options) { o.Limits.MaxScanners = 3 })
+	c.table(1, 1, nil)
+	cl := c.dial()
+	g, h := partOf(1, 1, "h")
+	for i := range 20 {
+		cl.put(1, 1, "h", fmt.Sprint(i), "v")
+	}
+	open := func() int64 {
+		req := proto.GetScannerRequest{Start: rawKey("h", ""), Stop: engine.AppendNextHashKey(nil, []byte("h")), StartInclusive: true, BatchSize: 3}
+		return cl.batch(cl.call(proto.CodeGetScanner, g, h, req.AppendArgs)).Context
+	}
+	known := func(handle int64) bool {
+		r := cl.call(proto.CodeScan, g, h, func(b []byte) []byte { return proto.AppendScanArgs(b, handle) })
+		var m proto.ScanResponse
+		if err := m.DecodeResult(r.Body); err != nil {
+			t.Fatal(err)
+		}
+		return m.Error == proto.StorageOK
+	}
+	parked := func() int {
+		return onPartition(c.node, g, func(p *partition) int { return p.scanners.Len() })
+	}
+	handles := []int64{open(), open(), open(), open()}
+	if parked() != 3 || known(handles[0]) || !known(handles[3]) {
+		t.Fatalf("%d parked, handles %v; the oldest must go when the table is full", parked(), handles)
+	}
+	if known(handles[3]) {
+		t.Fatal("a handle may be used once")
+	}
+	cl.add(proto.CodeClearScanner, g, h, func(b []byte) []byte { return proto.AppendClearScannerArgs(b, handles[1]) })
+	if known(handles[1]) {
+		t.Fatal("cleared scanner is known")
+	}
+	if parked() == 0 {
+		t.Fatal("nothing waits to expire")
+	}
+	last := onPartition(c.node, g, func(p *partition) int64 { // its time is over at once
+		scanner := p.scanners.Take(handles[2])
+		p.scanners.CloseAll()
+		return p.scanners.Put(scanner, p.shard.loop.Now(), 1)
+	})
+	testenv.Eventually(t, "scanners expire", func() bool { return parked() == 0 })
+	if known(last) {
+		t.Fatal("expired scanner is known")
+	}
+	open()
+	c.meta.setStatus(1, proto.AppDropped)
+	testenv.Eventually(t, "the replica closes", func() bool {
+		return onPartition(c.node, g, func(p *partition) bool { return p == nil })
+	})
+	if r := cl.call(proto.CodeGet, g, h, keyArgs("h", "1")); r.Code() != proto.ErrObjectNotFound {
+		t.Fatalf("dropped table: %v", r.Code())
+	}
+	c.meta.setStatus(1, proto.AppAvailable)
+	c.served(1, 1)
+	if v, ok := cl.get(1, 1, "h", "1"); !ok || v != "v" {
+		t.Fatal("recalled table lost a record")
+	}
+	c.quiet()
 }
