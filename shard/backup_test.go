@@ -10,20 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
-
-// withFolder gives the node a provider "folder", in a directory of the test.
-func withFolder(t testing.TB) (root string, change func(*Options)) {
-	root = t.TempDir()
-	all, err := objstore.OpenAll(objstore.Rates{}, map[string]objstore.Settings{"folder": {Type: objstore.TypeLocal, Root: root}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return root, func(o *Options) { o.Backup = objstore.Backups{Providers: all, Root: "r"} }
-}
 
 // backUp orders a backup of table "t" until it is there.
 func (c *cluster) backUp(table, partitions int32, id int64, incremental bool) {

@@ -14,12 +14,6 @@ import (
 	"pegasus/shard/internal/storage/datadir"
 )
 
-// remote runs a remote command on a node.
-func remote(t testing.TB, addr, cmd string, args ...string) string {
-	t.Helper()
-	return askAdmin[string](t, addr, proto.CodeCLICall, &proto.Command{Cmd: cmd, Arguments: args})
-}
-
 func TestRemoteCommands(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(o *Options) { o.ConfigText = "cluster_name = \"test\"\n"; o.TransferRate = 7 << 20 })

@@ -1,78 +1,17 @@
 package shard
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"go.uber.org/zap"
-
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 )
-
-// childEnv holds the orders of a process that runs a node until it is killed.
-const childEnv = "PEGASUS_SHARD_TEST_CHILD"
-
-type childOrders struct {
-	Dir, Meta string
-	Shards    int
-	Port      int
-}
-
-func childOptions(o childOrders) Options {
-	opts := baseOptions(o.Dir, o.Shards, o.Port, o.Meta)
-	// Small memtables, so that kills come between flushes of some partitions and not of others.
-	opts.Store.WriteBufferBytes = 128 << 10
-	opts.Logger = zap.NewNop()
-	return opts
-}
-
-func runChild() {
-	var o childOrders
-	if err := json.Unmarshal([]byte(os.Getenv(childEnv)), &o); err != nil {
-		panic(err)
-	}
-	opts := childOptions(o)
-	opts.OnFatal = func(err error) { panic(err) }
-	if _, err := Start(opts); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	select {}
-}
-
-// startChild runs a node in another process, and waits until it has said hello.
-func startChild(t *testing.T, meta *fakeMeta, dir string, shards int) (addr string, kill func()) {
-	t.Helper()
-	o := childOrders{Dir: dir, Meta: meta.addr(), Shards: shards, Port: heldport.Take(t, shards+1)}
-	orders, err := json.Marshal(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	hellos := get(meta, func() int { return meta.hellos })
-	child := exec.Command(os.Args[0])
-	child.Env = append(os.Environ(), childEnv+"="+string(orders))
-	child.Stderr = os.Stderr
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
-	kill = sync.OnceFunc(func() {
-		child.Process.Kill()
-		child.Wait()
-	})
-	t.Cleanup(kill)
-	testenv.Eventually(t, "the child says hello", func() bool { return get(meta, func() int { return meta.hellos }) > hellos })
-	return "127.0.0.1:" + strconv.Itoa(o.Port), kill
-}
 
 // writer puts rising numbers into keys of its own and remembers the last one acknowledged for each.
 type writer struct {
@@ -195,18 +134,6 @@ func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 	}
 	if total < 100 {
 		t.Errorf("only %d writes were acknowledged", total)
-	}
-}
-
-// waitServed waits until every partition answers a get.
-func waitServed(t *testing.T, addr string, partitions int32) {
-	t.Helper()
-	cl := dialNode(t, addr)
-	for i := range partitions {
-		testenv.Eventually(t, "partition answers", func() bool {
-			r := cl.call(proto.CodeGet, proto.GPID{App: 1, Part: i}, 0, keyArgs("x", "y"))
-			return r.Code() == proto.ErrOK
-		})
 	}
 }
 

@@ -11,15 +11,6 @@ import (
 	"pegasus/shard/internal/storage/datadir"
 )
 
-// twoDisks are data directories of the tests' node: the first is that of the fixture.
-func twoDisks(t testing.TB) func(*Options) {
-	second := t.TempDir()
-	return func(o *Options) {
-		o.DataDirs = []datadir.Spec{{Tag: "one", Path: o.DataDirs[0].Path}, {Tag: "two", Path: second}}
-		o.LogDir = o.DataDirs[0].Path
-	}
-}
-
 // A disk that fails its probe is given up: its replicas fail, those of the other disk serve, meta is told at once, and new
 // replicas go elsewhere.
 func TestBrokenDisk(t *testing.T) {

@@ -375,3 +375,7 @@ func (m *fakeMeta) setStatus(id int32, status proto.AppStatus) {
 	m.mu.Unlock()
 	m.push(proto.PeerAssign, a)
 }
+
+func (m *fakeMeta) greeted() int { return get(m, func() int { return m.hellos }) }
+
+func (m *fakeMeta) beaconed() int { return get(m, func() int { return m.beacons }) }

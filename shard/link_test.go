@@ -20,10 +20,6 @@ func hostPort(t *testing.T, addr string) proto.HostPort {
 	return h
 }
 
-func (m *fakeMeta) greeted() int { return get(m, func() int { return m.hellos }) }
-
-func (m *fakeMeta) beaconed() int { return get(m, func() int { return m.beacons }) }
-
 func TestLinkFollowsTheLeader(t *testing.T) {
 	t.Parallel()
 	leader := newFakeMeta(t)
@@ -108,3 +104,7 @@ func TestMetaOutage(t *testing.T) {
 	}
 	c.quiet()
 }
+
+// leavesSilentMeta has a node give up a silent meta server soon. By default a stall does not end
+// the connection, because messages that a test pushes once would be lost with it.
+func leavesSilentMeta(o *Options) { o.AckTimeout = 3 * time.Second }

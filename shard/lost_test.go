@@ -35,12 +35,6 @@ func (c *cluster) crashBefore(shards int, prepare func()) {
 	prepare()
 }
 
-// moved gives the node other ports, for its next start.
-func (c *cluster) moved(shards int) {
-	fresh := testOptions(c.t, c.dir, shards, c.opts.Metas...)
-	c.opts.Listen, c.opts.ShardPort, c.opts.Shards = fresh.Listen, fresh.ShardPort, shards
-}
-
 // unmount takes a directory away and leaves an empty one, as a disk does that is not mounted; mount
 // brings it back.
 func unmount(t *testing.T, dir string) (mount func()) {

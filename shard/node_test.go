@@ -88,18 +88,6 @@ func scanAll(cl *testClient, g proto.GPID, h uint64, hashKey string, batch int32
 	}
 }
 
-func (c *testClient) batch(r proto.Reply) proto.ScanResponse {
-	c.t.Helper()
-	var m proto.ScanResponse
-	if r.Code() != proto.ErrOK {
-		c.t.Fatalf("scan: %s", r.Err)
-	}
-	if err := m.DecodeResult(r.Body); err != nil || m.Error != proto.StorageOK {
-		c.t.Fatalf("scan: %v, %v", err, m.Error)
-	}
-	return m
-}
-
 // Every request gets exactly one reply, whatever loop it arrives on.
 func TestPipelinedRequestsOnEveryLoop(t *testing.T) {
 	t.Parallel()

@@ -11,22 +11,12 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/resp"
 )
 
 // takenForRefused reports whether clients conclude from code that a write was not executed.
 func takenForRefused(code proto.ErrCode) bool {
 	step := new(route.Attempts).Judge(true, route.Replied, code, time.Hour, new(route.Rand)).Step
 	return step != route.Done && step != route.Doubtful
-}
-
-func redisArgs(hashKey string, words ...string) func([]byte) []byte {
-	var list [][]byte
-	for _, w := range words {
-		list = append(list, []byte(w))
-	}
-	m := proto.RedisRequest{HashKey: []byte(hashKey), Commands: resp.AppendCommand(nil, list...)}
-	return m.AppendArgs
 }
 
 // outcomeRig is a primary whose log and store fail on demand.

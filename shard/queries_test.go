@@ -13,21 +13,6 @@ import (
 	"pegasus/shard/internal/storage/datadir"
 )
 
-// admin sends an RPC of the admin plane to a node and decodes its answer.
-func askAdmin[T any](t testing.TB, addr string, code proto.Code, req any) (answer T) {
-	t.Helper()
-	cl := dialNode(t, addr)
-	defer cl.conn.Close()
-	r := cl.call(code, proto.GPID{}, 0, func(b []byte) []byte { return proto.AppendArgs(b, req, 1) })
-	if r.Code() != proto.ErrOK {
-		t.Fatalf("%v: %s", code, r.Err)
-	}
-	if err := proto.UnmarshalArgs(r.Body, &answer); err != nil {
-		t.Fatalf("%v: %v", code, err)
-	}
-	return answer
-}
-
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2, 1}, patientTiming)

@@ -8,14 +8,9 @@ import (
 
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
-	"pegasus/netcore/testenv/heldport"
 	"pegasus/shard/internal/observability/readiness"
 	"pegasus/shard/internal/redis/redisport"
 )
-
-func withRedisPort(t *testing.T) func(*Options) {
-	return func(o *Options) { o.Redis.Listen = fmt.Sprintf("127.0.0.1:%d", heldport.Take(t, 1)) }
-}
 
 // awaitState waits until /ready, the metric and PING all report a state.
 func awaitState(t *testing.T, o *Options, state readiness.State, pingCode string) {
