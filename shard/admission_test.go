@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Clients that send no hash are judged by the key that their request is about. Scans are of no key.
@@ -24,13 +25,13 @@ func TestRequestsWithoutAHash(t *testing.T) {
 	}
 	for i := range 16 {
 		key, want := fmt.Sprint("k", i), proto.ErrOK
-		if of, _ := partOf(1, 4, key); of != p.gpid {
+		if of, _ := fixture.PartOf(1, 4, key); of != p.gpid {
 			want = proto.ErrParentPartitionMisused
 		}
-		check(proto.CodePut, putArgs(key, "", "v"), want)
+		check(proto.CodePut, fixture.PutArgs(key, "", "v"), want)
 		check(proto.CodeMultiGet, (&proto.MultiGetRequest{HashKey: []byte(key)}).AppendArgs, want)
 	}
-	check(proto.CodeGetScanner, (&proto.GetScannerRequest{Start: rawKey("k0", ""), Stop: rawKey("l", "")}).AppendArgs, proto.ErrOK)
+	check(proto.CodeGetScanner, (&proto.GetScannerRequest{Start: fixture.RawKey("k0", ""), Stop: fixture.RawKey("l", "")}).AppendArgs, proto.ErrOK)
 }
 
 // The size limit applies only to client writes. Another cluster sends several writes in one
@@ -42,13 +43,13 @@ func TestLargeWritesOfOtherClusters(t *testing.T) {
 	var m proto.DuplicateRequest
 	for i := range 3 {
 		m.Entries.AddDuplicateEntry(&proto.DuplicateEntry{
-			Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: putArgs("k", fmt.Sprint(i), strings.Repeat("v", 900))(nil),
+			Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: fixture.PutArgs("k", fmt.Sprint(i), strings.Repeat("v", 900))(nil),
 		})
 	}
 	var theirs, ours int32
 	s.turn(func() {
 		theirs = s.request(proto.CodeDuplicate, solo1, m.AppendArgs)
-		ours = s.request(proto.CodePut, solo1, putArgs("k", "", strings.Repeat("v", 1000)))
+		ours = s.request(proto.CodePut, solo1, fixture.PutArgs("k", "", strings.Repeat("v", 1000)))
 	})
 	s.finish()
 	s.want(theirs, proto.ErrOK)
@@ -58,23 +59,23 @@ func TestLargeWritesOfOtherClusters(t *testing.T) {
 func TestAdmission(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(o *Options) { o.Limits.MaxWrite = 1000 })
-	c.table(1, 2, nil)
-	cl := c.dial()
-	g, h := partOf(1, 2, "k")
-	cl.put(1, 2, "k", "s", "v")
+	c.Table(1, 2, nil)
+	cl := c.Dial()
+	g, h := fixture.PartOf(1, 2, "k")
+	cl.Put(1, 2, "k", "s", "v")
 	get := func() proto.ErrCode {
-		r := cl.call(proto.CodeGet, g, h, keyArgs("k", "s"))
+		r := cl.Call(proto.CodeGet, g, h, fixture.KeyArgs("k", "s"))
 		return r.Code()
 	}
 	put := func() proto.ErrCode {
-		r := cl.call(proto.CodePut, g, h, putArgs("k", "s", "v"))
+		r := cl.Call(proto.CodePut, g, h, fixture.PutArgs("k", "s", "v"))
 		return r.Code()
 	}
 	env := func(k, v string) {
-		c.meta.setEnvs(1, map[string]string{k: v})
+		c.Meta.SetEnvs(1, map[string]string{k: v})
 		for i := range int32(2) {
 			testenv.Eventually(t, "envs arrive", func() bool {
-				return onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) bool { return p.app.Envs[k] == v })
+				return onPartition(c.Node, proto.GPID{App: 1, Part: i}, func(p *partition) bool { return p.app.Envs[k] == v })
 			})
 		}
 	}
@@ -99,25 +100,25 @@ func TestAdmission(t *testing.T) {
 	}
 	// Refused in silence: the next reply is that of another request, and the session owes nothing.
 	env("replica.deny_client_request", "timeout*all")
-	for _, via := range []*testClient{c.dialShard(0), c.dialShard(1)} {
-		via.add(proto.CodeGet, g, h, keyArgs("k", "s"))
-		via.add(proto.CodePut, g, h, putArgs("k", "s", "v"))
-		r := via.call(proto.CodeNegotiation, proto.GPID{}, 0, noArgs)
-		if r.Seq != via.seq {
+	for _, via := range []*fixture.Client{c.DialShard(0), c.DialShard(1)} {
+		via.Add(proto.CodeGet, g, h, fixture.KeyArgs("k", "s"))
+		via.Add(proto.CodePut, g, h, fixture.PutArgs("k", "s", "v"))
+		r := via.Call(proto.CodeNegotiation, proto.GPID{}, 0, fixture.NoArgs)
+		if r.Seq != via.Seq {
 			t.Errorf("reply to %d", r.Seq)
 		}
 	}
-	c.quiet()
+	c.Quiet()
 	env("replica.deny_client_request", "")
 
-	if r := cl.call(proto.CodePut, g, h, putArgs("k", "s", strings.Repeat("x", 1000))); r.Code() != proto.ErrInvalidData {
+	if r := cl.Call(proto.CodePut, g, h, fixture.PutArgs("k", "s", strings.Repeat("x", 1000))); r.Code() != proto.ErrInvalidData {
 		t.Errorf("put above max_write: %v", r.Code())
 	}
 	env("replica.split.validate_partition_hash", "true")
 	if e := get(); e != proto.ErrOK {
 		t.Errorf("right hash: %v", e)
 	}
-	r := cl.call(proto.CodeGet, g, h+1, keyArgs("k", "s"))
+	r := cl.Call(proto.CodeGet, g, h+1, fixture.KeyArgs("k", "s"))
 	if r.Code() != proto.ErrParentPartitionMisused {
 		t.Errorf("wrong hash: %v", r.Code())
 	}
@@ -134,9 +135,9 @@ func TestAdmission(t *testing.T) {
 		{proto.CodeQueryDiskInfo, proto.GPID{}, proto.ErrOK},
 		{proto.CodeBulkLoad, g, proto.ErrNotImplemented},
 	} {
-		if r := cl.call(tc.code, tc.g, 0, keyArgs("k", "s")); r.Code() != tc.want {
+		if r := cl.Call(tc.code, tc.g, 0, fixture.KeyArgs("k", "s")); r.Code() != tc.want {
 			t.Errorf("%v for %v: %v, want %v", tc.code, tc.g, r.Code(), tc.want)
 		}
 	}
-	c.quiet()
+	c.Quiet()
 }

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // quietStore answers every get with one value and takes every write, without a thought and without memory.
@@ -65,7 +66,7 @@ func newHot(t testing.TB, code proto.Code, args func([]byte) []byte, n int) *hot
 		h.frames = append(h.frames, proto.FinishRequest(args(frame), mark))
 	}
 	// The log makes its first segment before anything is counted.
-	h.turn(func() { h.request(proto.CodePut, g, putArgs("h", "k", "v")) })
+	h.turn(func() { h.request(proto.CodePut, g, fixture.PutArgs("h", "k", "v")) })
 	h.finish()
 	h.repeats = true
 	return h
@@ -123,7 +124,7 @@ func (h *hot) replied() int {
 }
 
 func TestServingAllocatesNothing(t *testing.T) {
-	if raceEnabled {
+	if fixture.RaceEnabled {
 		t.Skip("the race detector allocates")
 	}
 	for _, tc := range []struct {
@@ -133,13 +134,13 @@ func TestServingAllocatesNothing(t *testing.T) {
 		write bool
 		login bool
 	}{
-		{"get", proto.CodeGet, keyArgs("h", "k"), false, false},
-		{"ttl", proto.CodeTTL, keyArgs("h", "k"), false, false},
-		{"put", proto.CodePut, putArgs("h", "k", "some value"), true, false},
-		{"remove", proto.CodeRemove, keyArgs("h", "k"), true, false},
-		{"incr", proto.CodeIncr, incrArgs("h", "k", 1), true, false},
-		{"get after a login", proto.CodeGet, keyArgs("h", "k"), false, true},
-		{"put after a login", proto.CodePut, putArgs("h", "k", "some value"), true, true},
+		{"get", proto.CodeGet, fixture.KeyArgs("h", "k"), false, false},
+		{"ttl", proto.CodeTTL, fixture.KeyArgs("h", "k"), false, false},
+		{"put", proto.CodePut, fixture.PutArgs("h", "k", "some value"), true, false},
+		{"remove", proto.CodeRemove, fixture.KeyArgs("h", "k"), true, false},
+		{"incr", proto.CodeIncr, fixture.IncrArgs("h", "k", 1), true, false},
+		{"get after a login", proto.CodeGet, fixture.KeyArgs("h", "k"), false, true},
+		{"put after a login", proto.CodePut, fixture.PutArgs("h", "k", "some value"), true, true},
 	} {
 		for _, perTurn := range []int{1, 16} {
 			h := newHot(t, tc.code, tc.args, perTurn)

@@ -21,7 +21,7 @@ func TestReplicasInAnyOrder(t *testing.T) {
 		o.LogDir = o.DataDirs[0].Path
 	})
 	const partitions = 3
-	g.meta.groupTable(1, partitions, 3)
+	g.meta.GroupTable(1, partitions, 3)
 	g.full(1, partitions, 3)
 	c, want, did := g.client(), map[string]string{}, map[string]int{}
 	rng := testenv.Rand(t)
@@ -37,7 +37,7 @@ func TestReplicasInAnyOrder(t *testing.T) {
 		did[onPartition(g.nodes[rng.IntN(len(g.nodes))].node, part, func(p *partition) string { return disturb(p, rng) })]++
 		if rng.IntN(4) == 0 {
 			g.status(proto.AppDropped, g.nodes[:rng.IntN(2)]...) // waits for the first node, or for none
-			g.meta.setStatus(1, proto.AppAvailable)
+			g.meta.SetStatus(1, proto.AppAvailable)
 		}
 	}
 	t.Log(did)

@@ -17,10 +17,10 @@ import (
 // continues without a gap. A short lease must be valid at the drop, so it is not in the quick tier.
 func TestArchiveOfDroppedTable(t *testing.T) {
 	t.Parallel()
-	_, folder := withFolder(t)
+	_, folder := WithFolder(t)
 	// Rounds are so rare that only the drop has the rest archived.
 	g := newGroup(t, []int{1, 1, 1}, noFailover, folder, func(o *Options) { o.Backup.ArchiveEvery = time.Hour })
-	g.meta.groupTable(1, 2, 3, map[string]string{"backup.archive": "folder"})
+	g.meta.GroupTable(1, 2, 3, map[string]string{"backup.archive": "folder"})
 	g.full(1, 2, 3)
 	c := g.client()
 	put := func(value string) {
@@ -36,12 +36,12 @@ func TestArchiveOfDroppedTable(t *testing.T) {
 	put("good")
 	time.Sleep(2 * time.Millisecond) // clocks count microseconds, and the moment lies behind the writes
 	moment := time.Now()
-	g.meta.setStatus(1, proto.AppDropped)
+	g.meta.SetStatus(1, proto.AppDropped)
 	for i := range int32(2) {
 		part := proto.GPID{App: 1, Part: i}
 		testenv.Eventually(t, "the moment before the drop is archived", func() bool { return g.restorable(part, 1000, moment) == nil })
 	}
-	g.meta.groupTable(2, 2, 1, restoreEnvs(1, 2, 1000, map[string]string{"restore.time": strconv.FormatInt(moment.UnixMicro(), 10)}))
+	g.meta.GroupTable(2, 2, 1, restoreEnvs(1, 2, 1000, map[string]string{"restore.time": strconv.FormatInt(moment.UnixMicro(), 10)}))
 	g.full(2, 2, 1)
 	for i := range 20 {
 		if got, err := c.get(2, 2, "key"+strconv.Itoa(i)); err != nil || got != "good" {
@@ -54,7 +54,7 @@ func TestArchiveOfDroppedTable(t *testing.T) {
 		})
 	}
 
-	g.meta.setStatus(1, proto.AppAvailable)
+	g.meta.SetStatus(1, proto.AppAvailable)
 	g.full(1, 2, 3)
 	put("later")
 	moment = time.Now()

@@ -38,9 +38,9 @@ func TestBackupBeforeFirstSegment(t *testing.T) {
 }
 
 func beginArchive(t *testing.T, order []string) {
-	_, folder := withFolder(t)
+	_, folder := WithFolder(t)
 	g := newGroup(t, []int{1, 1, 1}, noFailover, folder, func(o *Options) { o.Backup.ArchiveEvery = 50 * time.Millisecond })
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	c := g.client()
 	put := func(value string) {
@@ -55,12 +55,12 @@ func beginArchive(t *testing.T, order []string) {
 		if what == "backup" {
 			g.backUp(1, 1, 1000)
 		} else {
-			g.meta.with(func() {
-				app := g.meta.apps[1]
+			g.meta.With(func() {
+				app := g.meta.Apps[1]
 				app.Envs = map[string]string{"backup.archive": "folder"}
-				g.meta.apps[1] = app
+				g.meta.Apps[1] = app
 			})
-			g.meta.setStatus(1, proto.AppAvailable)
+			g.meta.SetStatus(1, proto.AppAvailable)
 		}
 		put("after " + what)
 	}
@@ -78,16 +78,16 @@ func beginArchive(t *testing.T, order []string) {
 // Records that the log retained across a restart are archived and then released.
 func TestArchiveTakesKeptLog(t *testing.T) {
 	t.Parallel()
-	_, folder := withFolder(t)
+	_, folder := WithFolder(t)
 	c := newCluster(t, 1, folder, func(o *Options) { o.Backup.ArchiveEvery = time.Hour })
-	c.table(1, 1, map[string]string{"backup.archive": "folder"})
-	c.dial().put(1, 1, "key", "s", "value")
-	c.restart(1)
-	c.served(1, 1)
+	c.Table(1, 1, map[string]string{"backup.archive": "folder"})
+	c.Dial().Put(1, 1, "key", "s", "value")
+	c.Restart(1)
+	c.Served(1, 1)
 	testenv.Eventually(t, "the archive goes on", func() bool {
-		return onPartition(c.node, part0, func(p *partition) bool { return p.archived.Marked() })
+		return onPartition(c.Node, part0, func(p *partition) bool { return p.archived.Marked() })
 	})
-	if onPartition(c.node, part0, func(p *partition) bool { return p.shard.log.TakeKept(part0, 0) != nil }) {
+	if onPartition(c.Node, part0, func(p *partition) bool { return p.shard.log.TakeKept(part0, 0) != nil }) {
 		t.Error("nobody has taken what was kept")
 	}
 }

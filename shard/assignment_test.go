@@ -12,14 +12,15 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // servingAlone starts a server with the primary of partition 1.0. Its meta then falls silent, so
 // that the test is the only source of assignments.
 func servingAlone(t *testing.T) (*cluster, proto.PartitionConfig) {
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	return c, get(c.meta, func() proto.PartitionConfig { c.meta.silent = true; return c.meta.parts[proto.GPID{App: 1}] })
+	c.Table(1, 1, nil)
+	return c, fixture.Get(c.Meta, func() proto.PartitionConfig { c.Meta.Silent = true; return c.Meta.Parts[proto.GPID{App: 1}] })
 }
 
 func listOf(complete bool, configs ...proto.PartitionConfig) *assignment {
@@ -33,9 +34,9 @@ func later(c proto.PartitionConfig, ballots proto.Ballot, primary proto.NodeID) 
 }
 
 func (c *cluster) awaitRole(g proto.GPID, role consensus.Role, ballot proto.Ballot) {
-	c.t.Helper()
-	testenv.Eventually(c.t, "the replica to be "+role.String(), func() bool {
-		return onPartition(c.node, g, func(p *partition) bool {
+	c.T.Helper()
+	testenv.Eventually(c.T, "the replica to be "+role.String(), func() bool {
+		return onPartition(c.Node, g, func(p *partition) bool {
 			return p != nil && p.life.Open() && p.replica.Role() == role && p.assigned.Settled() && p.assigned.Durable() == ballot
 		})
 	})
@@ -46,7 +47,7 @@ func TestAssignmentDuringARoleChange(t *testing.T) {
 	t.Parallel()
 	c, config := servingAlone(t)
 	next := later(config, 1, config.Primary)
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		for i, a := range []*assignment{listOf(false, next), listOf(false), listOf(true, next), listOf(true, config)} {
 			a.deliver(sh)
 			if !sh.partitions[config.GPID].life.Open() {
@@ -58,13 +59,13 @@ func TestAssignmentDuringARoleChange(t *testing.T) {
 
 	demoted := later(next, 2, proto.NodeID{5})
 	demoted.Secondaries = []proto.NodeID{config.Primary}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		listOf(false, later(next, 1, config.Primary)).deliver(sh)
 		listOf(true, demoted).deliver(sh)
 	})
 	c.awaitRole(config.GPID, consensus.Secondary, demoted.Ballot)
 
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		p := sh.partitions[config.GPID]
 		listOf(false, later(demoted, 1, demoted.Primary)).deliver(sh)
 		listOf(true).deliver(sh)
@@ -80,16 +81,16 @@ func TestAssignmentKeepsALearner(t *testing.T) {
 	c, _ := servingAlone(t)
 	primary, g := proto.NodeID{5}, proto.GPID{App: 3}
 	app := proto.AppInfo{Status: proto.AppAvailable, AppID: g.App, AppName: "u", AppType: "pegasus", PartitionCount: 1, MaxReplicaCount: 3}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		sh.handleMessage(primary, &proto.ReplMessage{Type: proto.ReplLearnInvite, Learner: true, GPID: g, Ballot: 1, Primary: primary})
 		(&assignment{apps: []proto.AppInfo{app}}).deliver(sh)
 	})
 	testenv.Eventually(t, "the replica to learn", func() bool {
-		return onPartition(c.node, g, func(p *partition) bool {
+		return onPartition(c.Node, g, func(p *partition) bool {
 			return p != nil && p.replica != nil && p.replica.Role() == consensus.Learner
 		})
 	})
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		p := sh.partitions[g]
 		(&assignment{complete: true, apps: []proto.AppInfo{app}}).deliver(sh)
 		if !p.life.Open() {
@@ -108,7 +109,7 @@ func TestAssignmentKeepsAReplicaDuringAnInstall(t *testing.T) {
 	t.Parallel()
 	c, config := servingAlone(t)
 	testenv.Eventually(t, "the store to have no users", func() bool {
-		return onPartition(c.node, config.GPID, func(p *partition) bool {
+		return onPartition(c.Node, config.GPID, func(p *partition) bool {
 			// Only the state changes, and only within this turn of the loop.
 			defer func(saved driver.Life) { p.life = saved }(p.life)
 			if !p.life.Want(driver.Install) || !p.life.Begin(driver.Install) {
@@ -127,9 +128,9 @@ func TestAssignmentKeepsAReplicaDuringAnInstall(t *testing.T) {
 func TestAssignmentReleasesAFailedReplica(t *testing.T) {
 	t.Parallel()
 	c, config := servingAlone(t)
-	c.quiet()
+	c.Quiet()
 	testenv.Eventually(t, "the store to have no users", func() bool {
-		return onPartition(c.node, config.GPID, func(p *partition) bool {
+		return onPartition(c.Node, config.GPID, func(p *partition) bool {
 			if p.life.Busy() {
 				return false
 			}
@@ -151,7 +152,7 @@ func TestAssignmentReleasesAFailedReplica(t *testing.T) {
 func TestAssignmentEndsASupersededRestore(t *testing.T) {
 	t.Parallel()
 	c, config := servingAlone(t)
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		p := sh.partitions[config.GPID]
 		p.tasks.endRestore = func() {}
 		listOf(false, later(config, 1, proto.NodeID{5})).deliver(sh)
@@ -175,10 +176,10 @@ func TestAssignmentWhileClosing(t *testing.T) {
 			c, config := servingAlone(t)
 			next := later(config, 1, proto.NodeID{5})
 			next.Secondaries = []proto.NodeID{config.Primary}
-			app := get(c.meta, func() proto.AppInfo { return c.meta.apps[1] })
+			app := fixture.Get(c.Meta, func() proto.AppInfo { return c.Meta.Apps[1] })
 			app.Envs = map[string]string{"default_ttl": "77"}
 			var old *partition
-			onShard(c.node, 0, func(sh *Shard) {
+			onShard(c.Node, 0, func(sh *Shard) {
 				old = sh.partitions[config.GPID]
 				listOf(true).deliver(sh)
 				(&assignment{apps: []proto.AppInfo{app}, partitions: []proto.PartitionConfig{next}}).deliver(sh)
@@ -187,16 +188,16 @@ func TestAssignmentWhileClosing(t *testing.T) {
 				}
 			})
 			testenv.Eventually(t, "the replica to close", func() bool {
-				return onPartition(c.node, config.GPID, func(p *partition) bool { return p != old })
+				return onPartition(c.Node, config.GPID, func(p *partition) bool { return p != old })
 			})
 			if withdrawal != nil {
-				if onPartition(c.node, config.GPID, func(p *partition) bool { return p != nil }) {
+				if onPartition(c.Node, config.GPID, func(p *partition) bool { return p != nil }) {
 					t.Error("the replica has opened again")
 				}
 				return
 			}
 			c.awaitRole(config.GPID, consensus.Secondary, next.Ballot)
-			if ttl := onPartition(c.node, config.GPID, func(p *partition) int { return int(p.env.DefaultTTL) }); ttl != 77 {
+			if ttl := onPartition(c.Node, config.GPID, func(p *partition) int { return int(p.env.DefaultTTL) }); ttl != 77 {
 				t.Errorf("the reopened replica has a default TTL of %d, want 77", ttl)
 			}
 		})
@@ -210,9 +211,9 @@ func droppedTable(c proto.PartitionConfig) *assignment {
 // closedAlone is servingAlone after the replica has closed.
 func closedAlone(t *testing.T) (*cluster, proto.PartitionConfig) {
 	c, config := servingAlone(t)
-	onShard(c.node, 0, listOf(true).deliver)
+	onShard(c.Node, 0, listOf(true).deliver)
 	testenv.Eventually(t, "the replica to close", func() bool {
-		return onPartition(c.node, config.GPID, func(p *partition) bool { return p == nil })
+		return onPartition(c.Node, config.GPID, func(p *partition) bool { return p == nil })
 	})
 	return c, config
 }
@@ -220,7 +221,7 @@ func closedAlone(t *testing.T) (*cluster, proto.PartitionConfig) {
 func TestAssignmentClosesAnOpeningReplica(t *testing.T) {
 	t.Parallel()
 	c, config := closedAlone(t)
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		listOf(false, config).deliver(sh)
 		p := sh.partitions[config.GPID]
 		listOf(true).deliver(sh)
@@ -236,7 +237,7 @@ func TestAssignmentWaitsForADiscard(t *testing.T) {
 	c, config := closedAlone(t)
 	next := later(config, 1, proto.NodeID{5})
 	next.Secondaries = []proto.NodeID{config.Primary}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		// The record has a higher ballot than this order, so the directory stays.
 		(&discard{proto.Discard{GPID: config.GPID, Ballot: config.Ballot - 1}}).deliver(sh)
 		listOf(false, next).deliver(sh)
@@ -251,7 +252,7 @@ func TestAssignmentWaitsForADiscard(t *testing.T) {
 func TestAssignmentWithoutARoleOpensNothing(t *testing.T) {
 	t.Parallel()
 	c, config := closedAlone(t)
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		for name, a := range map[string]*assignment{
 			"another server": listOf(false, later(config, 1, proto.NodeID{5})),
 			"no ballot":      listOf(false, later(config, -config.Ballot, config.Primary)),
@@ -269,7 +270,7 @@ func TestAssignmentWithoutARoleOpensNothing(t *testing.T) {
 func TestAssignmentIsIgnoredDuringShutdown(t *testing.T) {
 	t.Parallel()
 	c, config := servingAlone(t)
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		for name, phase := range map[string]*bool{"draining": &sh.draining, "stopped": &sh.stopped} {
 			*phase = true
 			listOf(true).deliver(sh)
@@ -287,10 +288,10 @@ func TestAssignmentDisconnectsAReplacedPeer(t *testing.T) {
 	c, _ := servingAlone(t)
 	peer := proto.NodeID{5}
 	admit := func(incarnation int64) {
-		onShard(c.node, 0, (&assignment{nodes: []proto.PeerNode{{Node: peer, Incarnation: incarnation}}}).deliver)
+		onShard(c.Node, 0, (&assignment{nodes: []proto.PeerNode{{Node: peer, Incarnation: incarnation}}}).deliver)
 	}
 	connected := func() (found bool) {
-		onShard(c.node, 0, func(sh *Shard) {
+		onShard(c.Node, 0, func(sh *Shard) {
 			sh.loop.EachSession(func(s *loop.Session) {
 				st, ok := s.State.(*session.State)
 				found = found || ok && st.Peer == peer
@@ -299,7 +300,7 @@ func TestAssignmentDisconnectsAReplacedPeer(t *testing.T) {
 		return found
 	}
 	admit(1)
-	conn, err := net.Dial("tcp", c.opts.Listen)
+	conn, err := net.Dial("tcp", c.Opts.Listen)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,7 +323,7 @@ func TestAssignmentWithoutServersKeepsThePeers(t *testing.T) {
 	t.Parallel()
 	c, config := servingAlone(t)
 	peer := proto.NodeID{5}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		(&assignment{nodes: []proto.PeerNode{{Node: peer}}}).deliver(sh)
 		listOf(true, config).deliver(sh)
 		if !slices.Contains(sh.peers.Nodes(), peer) {
@@ -334,59 +335,59 @@ func TestAssignmentWithoutServersKeepsThePeers(t *testing.T) {
 func TestDropAndRecallInQuickSuccession(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.table(1, 4, map[string]string{"default_ttl": "3600"})
-	fill(c.dial(), 1, 4, 20, "v")
+	c.Table(1, 4, map[string]string{"default_ttl": "3600"})
+	fixture.Fill(c.Dial(), 1, 4, 20, "v")
 	for range 5 {
-		c.meta.setStatus(1, proto.AppDropped)
-		c.meta.setStatus(1, proto.AppAvailable)
-		c.served(1, 4)
+		c.Meta.SetStatus(1, proto.AppDropped)
+		c.Meta.SetStatus(1, proto.AppAvailable)
+		c.Served(1, 4)
 	}
 	// What was served may still have been the table before the last drop. This comes after it.
-	c.meta.setEnvs(1, map[string]string{"default_ttl": "3601"})
+	c.Meta.SetEnvs(1, map[string]string{"default_ttl": "3601"})
 	for i := range int32(4) {
 		testenv.Eventually(t, "the newest settings are there", func() bool {
-			return onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) bool {
+			return onPartition(c.Node, proto.GPID{App: 1, Part: i}, func(p *partition) bool {
 				return p != nil && p.settings.DefaultTTL == 3601 && p.mayRead(false)
 			})
 		})
 	}
-	checkFill(c.dial(), 1, 4, 20, "v")
-	c.quiet()
+	fixture.CheckFill(c.Dial(), 1, 4, 20, "v")
+	c.Quiet()
 }
 
 // Configurations that come out of order: the newest stands, and the ballot on disk never goes back.
 func TestStaleConfigurationIsIgnored(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	g := proto.GPID{App: 1}
-	me := c.node.ID()
+	me := c.Node.ID()
 	config := func(b proto.Ballot, who proto.NodeID) proto.PartitionConfig {
 		return proto.PartitionConfig{GPID: g, Ballot: b, Primary: who}
 	}
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 5, Partitions: []proto.PartitionConfig{
+	c.Meta.Push(proto.PeerAssign, &proto.Assignments{Revision: 5, Partitions: []proto.PartitionConfig{
 		config(7, me), config(5, proto.NodeID{9}), config(6, proto.NodeID{9}), config(1, proto.NodeID{9}),
 	}})
 	testenv.Eventually(t, "the newest is adopted", func() bool {
-		return onPartition(c.node, g, func(p *partition) bool { return p.assigned.Durable() == 7 && p.replica.Ballot() == 7 })
+		return onPartition(c.Node, g, func(p *partition) bool { return p.assigned.Durable() == 7 && p.replica.Ballot() == 7 })
 	})
-	c.quiet()
-	c.dial().put(1, 1, "k", "s", "v")
-	r, err := onPartition(c.node, g, func(p *partition) datadir.Replica { return p.dir }).ReadRecord()
+	c.Quiet()
+	c.Dial().Put(1, 1, "k", "s", "v")
+	r, err := onPartition(c.Node, g, func(p *partition) datadir.Replica { return p.dir }).ReadRecord()
 	if err != nil || r.Ballot != 7 {
 		t.Errorf("on disk: ballot %d, %v", r.Ballot, err)
 	}
 	// Taken away: not served, then given back.
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 6, Partitions: []proto.PartitionConfig{config(8, proto.NodeID{9})}})
-	cl := c.dial()
+	c.Meta.Push(proto.PeerAssign, &proto.Assignments{Revision: 6, Partitions: []proto.PartitionConfig{config(8, proto.NodeID{9})}})
+	cl := c.Dial()
 	testenv.Eventually(t, "the role is gone", func() bool {
-		r := cl.call(proto.CodeGet, g, 0, keyArgs("k", "s"))
+		r := cl.Call(proto.CodeGet, g, 0, fixture.KeyArgs("k", "s"))
 		return r.Code() == proto.ErrInvalidState
 	})
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 7, Partitions: []proto.PartitionConfig{config(9, me)}})
-	c.served(1, 1)
-	if v, ok := cl.get(1, 1, "k", "s"); !ok || v != "v" {
+	c.Meta.Push(proto.PeerAssign, &proto.Assignments{Revision: 7, Partitions: []proto.PartitionConfig{config(9, me)}})
+	c.Served(1, 1)
+	if v, ok := cl.Get(1, 1, "k", "s"); !ok || v != "v" {
 		t.Errorf("after the role came back: %q, %v", v, ok)
 	}
-	c.quiet()
+	c.Quiet()
 }

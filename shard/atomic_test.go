@@ -12,6 +12,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // model is what one operation after the other does to one hash key.
@@ -26,15 +27,15 @@ type modelOp struct {
 }
 
 func opPut(k, v string) modelOp {
-	return modelOp{"put " + k, proto.CodePut, putArgs("h", k, v), func(m model) string { m[k] = v; return "OK" }}
+	return modelOp{"put " + k, proto.CodePut, fixture.PutArgs("h", k, v), func(m model) string { m[k] = v; return "OK" }}
 }
 
 func opRemove(k string) modelOp {
-	return modelOp{"remove " + k, proto.CodeRemove, keyArgs("h", k), func(m model) string { delete(m, k); return "OK" }}
+	return modelOp{"remove " + k, proto.CodeRemove, fixture.KeyArgs("h", k), func(m model) string { delete(m, k); return "OK" }}
 }
 
 func opIncr(k string) modelOp {
-	return modelOp{"incr " + k, proto.CodeIncr, incrArgs("h", k, 1), func(m model) string {
+	return modelOp{"incr " + k, proto.CodeIncr, fixture.IncrArgs("h", k, 1), func(m model) string {
 		n, err := strconv.Atoi(m[k])
 		if err != nil && m[k] != "" {
 			return fmt.Sprint(proto.StorageInvalidArgument, " 0")
@@ -45,7 +46,7 @@ func opIncr(k string) modelOp {
 }
 
 func opCAS(k, want, v string) modelOp {
-	return modelOp{"cas " + k, proto.CodeCheckAndSet, casArgs("h", k, want, v), func(m model) string {
+	return modelOp{"cas " + k, proto.CodeCheckAndSet, fixture.CasArgs("h", k, want, v), func(m model) string {
 		return checked(m, k, want, func() { m[k] = v })
 	}}
 }
@@ -173,7 +174,7 @@ func play(t testing.TB, s *solo, g proto.GPID, cold func([]byte) bool, ops []mod
 	s.do(func() {
 		for _, k := range []string{"a", "b", "c"} {
 			var b engine.GetBatch
-			b.Add(rawKey("h", k))
+			b.Add(fixture.RawKey("h", k))
 			store.Store.MultiGet(&b, engine.TierAll)
 			v, ok := m[k]
 			got, found, err := p.env.Live(b.Outcome(0), b.Value(0))
@@ -221,7 +222,7 @@ func TestAtomicOperationsInEveryOrder(t *testing.T) {
 		"warm":     nil,
 	}
 	extra := 3
-	if testing.Short() || raceEnabled {
+	if testing.Short() || fixture.RaceEnabled {
 		extra = 2
 	}
 	s := newSolo(t, disk.NewMem(1), "/log")
@@ -248,7 +249,7 @@ func TestAtomicOperationsInEveryOrder(t *testing.T) {
 func TestAtomicOperationsRandomly(t *testing.T) {
 	t.Parallel()
 	rounds := 120
-	if testing.Short() || raceEnabled {
+	if testing.Short() || fixture.RaceEnabled {
 		rounds = 30
 	}
 	s := newSolo(t, disk.NewMem(1), "/log", func(o *Options) { o.Limits.MaxMutation = 300 })
@@ -295,7 +296,7 @@ func TestClosedReadLaneRefusesTheQueueOnce(t *testing.T) {
 	var seqs []int32
 	s.turn(func() {
 		for _, k := range []string{"a", "b", "z", "a"} {
-			seqs = append(seqs, s.request(proto.CodeIncr, g, incrArgs("h", k, 1)))
+			seqs = append(seqs, s.request(proto.CodeIncr, g, fixture.IncrArgs("h", k, 1)))
 		}
 	})
 	s.sync()
@@ -321,9 +322,9 @@ func TestQueueArgumentsStayBounded(t *testing.T) {
 	p := s.open(g, store)
 	value := string(make([]byte, 4096))
 	most := 0
-	s.turn(func() { s.request(proto.CodeCheckAndSet, g, casArgs("h", "a", "no", value)) })
+	s.turn(func() { s.request(proto.CodeCheckAndSet, g, fixture.CasArgs("h", "a", "no", value)) })
 	for i := range 300 {
-		s.turn(func() { s.request(proto.CodeCheckAndSet, g, casArgs("h", "k"+seqName(i), "no", value)) })
+		s.turn(func() { s.request(proto.CodeCheckAndSet, g, fixture.CasArgs("h", "k"+seqName(i), "no", value)) })
 		store.reads <- struct{}{}
 		m := next[*laneRead](s)
 		s.turn(func() {
@@ -355,7 +356,7 @@ func TestFailureWithinATurnAnswersEverybody(t *testing.T) {
 			g := proto.GPID{App: 1}
 			store := &failingStore{coldStore: newColdStore(nil, false)}
 			p := s.open(g, store)
-			put := func(k string) { s.request(proto.CodePut, g, putArgs("h", k, "v")) }
+			put := func(k string) { s.request(proto.CodePut, g, fixture.PutArgs("h", k, "v")) }
 			s.turn(func() { put("a") })
 			s.sync()
 			s.turn(func() { put("b") }) // its log write is under way
@@ -364,7 +365,7 @@ func TestFailureWithinATurnAnswersEverybody(t *testing.T) {
 			if tc.fail == "apply" {
 				s.sync()
 			} else {
-				s.turn(func() { put("d"); s.request(proto.CodeGet, g, keyArgs("h", "a")) })
+				s.turn(func() { put("d"); s.request(proto.CodeGet, g, fixture.KeyArgs("h", "a")) })
 			}
 			s.finish()
 			s.do(func() {
@@ -408,7 +409,7 @@ func TestResignInTheTurnOfACommit(t *testing.T) {
 	store := newColdStore(nil, false)
 	p := s.open(g, store)
 	var seqs []int32
-	put := func() { seqs = append(seqs, s.request(proto.CodePut, g, putArgs("h", "k", "v"))) }
+	put := func() { seqs = append(seqs, s.request(proto.CodePut, g, fixture.PutArgs("h", "k", "v"))) }
 	s.turn(put)
 	s.sync() // the log has its segment now, and one write is answered
 	s.turn(put)
@@ -434,7 +435,7 @@ func TestProposalsInTheTurnOfACommit(t *testing.T) {
 	g := proto.GPID{App: 1}
 	store := newColdStore(nil, false)
 	s.open(g, store)
-	put := func() { s.request(proto.CodePut, g, putArgs("h", "k", "v")) }
+	put := func() { s.request(proto.CodePut, g, fixture.PutArgs("h", "k", "v")) }
 	s.turn(put)
 	s.sync()
 	for range 5 {

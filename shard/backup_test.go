@@ -12,20 +12,21 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // backUp orders a backup of table "t" until it is there.
 func (c *cluster) backUp(table, partitions int32, id int64, incremental bool) {
-	c.t.Helper()
+	c.T.Helper()
 	for i := range partitions {
 		g := proto.GPID{App: table, Part: i}
-		testenv.Eventually(c.t, g.String()+" is backed up", func() bool {
-			c.meta.push(proto.PeerBackupOrder, &proto.BackupOrder{
+		testenv.Eventually(c.T, g.String()+" is backed up", func() bool {
+			c.Meta.Push(proto.PeerBackupOrder, &proto.BackupOrder{
 				GPID: g, AppName: "t", BackupID: id, Provider: "folder", Root: "r", Incremental: incremental,
 			})
-			s := get(c.meta, func() proto.BackupState { return c.meta.backups[g] })
+			s := fixture.Get(c.Meta, func() proto.BackupState { return c.Meta.Backups[g] })
 			if s.Err != proto.ErrOK {
-				c.t.Fatalf("backup: %+v", s)
+				c.T.Fatalf("backup: %+v", s)
 			}
 			return s.BackupID == id && s.Step == proto.BackupDone && s.Done == s.Total && s.Total > 0
 		})
@@ -38,11 +39,11 @@ func (g *group) backUp(table, partitions int32, id int64) {
 	for i := range partitions {
 		part := proto.GPID{App: table, Part: i}
 		testenv.Eventually(g.t, part.String()+" is backed up", func() bool {
-			return get(g.meta, func() bool {
-				g.meta.group.sessions[g.meta.parts[part].Primary].send(proto.PeerBackupOrder, &proto.BackupOrder{
+			return fixture.Get(g.meta, func() bool {
+				g.meta.Group.Sessions[g.meta.Parts[part].Primary].Send(proto.PeerBackupOrder, &proto.BackupOrder{
 					GPID: part, AppName: "t", BackupID: id, Provider: "folder", Root: "r", Incremental: true,
 				})
-				return g.meta.backups[part].Step == proto.BackupDone
+				return g.meta.Backups[part].Step == proto.BackupDone
 			})
 		})
 	}
@@ -77,47 +78,47 @@ func restoreEnvs(table, partitions int32, id int64, more map[string]string) map[
 // another number of them, and takes writes; so it does after a restart.
 func TestBackupComesBack(t *testing.T) {
 	t.Parallel()
-	_, folder := withFolder(t)
+	_, folder := WithFolder(t)
 	c := newCluster(t, 2, folder)
-	c.table(1, 4, nil)
-	client := c.dial()
+	c.Table(1, 4, nil)
+	client := c.Dial()
 	const records = 400
 	for i := range records {
-		client.put(1, 4, "key"+strconv.Itoa(i), "s", fmt.Sprint("value ", i))
+		client.Put(1, 4, "key"+strconv.Itoa(i), "s", fmt.Sprint("value ", i))
 	}
 	c.backUp(1, 4, 1000, false)
-	client.put(1, 4, "key0", "s", "changed")
+	client.Put(1, 4, "key0", "s", "changed")
 	c.backUp(1, 4, 2000, true)
 
 	check := func(table, partitions int32, first string) {
 		t.Helper()
-		client := c.dial()
+		client := c.Dial()
 		for i := range records {
 			want := fmt.Sprint("value ", i)
 			if i == 0 {
 				want = first
 			}
-			if got, ok := client.get(table, partitions, "key"+strconv.Itoa(i), "s"); !ok || got != want {
+			if got, ok := client.Get(table, partitions, "key"+strconv.Itoa(i), "s"); !ok || got != want {
 				t.Fatalf("table %d, record %d is %q, %v; want %q", table, i, got, ok, want)
 			}
 		}
 	}
-	c.table(2, 4, restoreEnvs(1, 4, 1000, nil))
+	c.Table(2, 4, restoreEnvs(1, 4, 1000, nil))
 	check(2, 4, "value 0")
-	c.table(3, 6, restoreEnvs(1, 4, 2000, nil))
+	c.Table(3, 6, restoreEnvs(1, 4, 2000, nil))
 	check(3, 6, "changed")
-	client.put(3, 6, "key0", "s", "again")
+	client.Put(3, 6, "key0", "s", "again")
 	for i := range int32(6) {
 		g := proto.GPID{App: 3, Part: i}
-		if s := get(c.meta, func() proto.RestoreState { return c.meta.restores[g] }); s.Err != proto.ErrOK || s.Progress != 1000 {
+		if s := fixture.Get(c.Meta, func() proto.RestoreState { return c.Meta.Restores[g] }); s.Err != proto.ErrOK || s.Progress != 1000 {
 			t.Errorf("restored: %+v", s)
 		}
 	}
-	if left, _ := filepath.Glob(filepath.Join(c.dir, "reps", "*.restoring")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(c.Dir, "reps", "*.restoring")); len(left) > 0 {
 		t.Errorf("left: %q", left)
 	}
-	c.restart(2)
-	c.served(3, 6)
+	c.Restart(2)
+	c.Served(3, 6)
 	check(3, 6, "again")
 }
 
@@ -125,10 +126,10 @@ func TestBackupComesBack(t *testing.T) {
 // for as long as the corruption lasts, and a dropped table leaves nothing behind.
 func TestDamagedBackup(t *testing.T) {
 	t.Parallel()
-	root, folder := withFolder(t)
+	root, folder := WithFolder(t)
 	c := newCluster(t, 1, folder)
-	c.table(1, 1, nil)
-	c.dial().put(1, 1, "key", "s", "value")
+	c.Table(1, 1, nil)
+	c.Dial().Put(1, 1, "key", "s", "value")
 	c.backUp(1, 1, 1000, false)
 	files, err := filepath.Glob(filepath.Join(root, "r/1000/t_1/0/chkpt_*/CURRENT"))
 	if err != nil || len(files) != 1 {
@@ -138,18 +139,18 @@ func TestDamagedBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := proto.GPID{App: 2}
-	c.meta.table(2, 1, restoreEnvs(1, 1, 1000, nil))
+	c.Meta.Table(2, 1, restoreEnvs(1, 1, 1000, nil))
 	testenv.Eventually(t, "the metas are told", func() bool {
-		s := get(c.meta, func() proto.RestoreState { return c.meta.restores[g] })
+		s := fixture.Get(c.Meta, func() proto.RestoreState { return c.Meta.Restores[g] })
 		return s.Err == proto.ErrCorruption && s.Reason != ""
 	})
-	if onPartition(c.node, g, func(p *partition) bool { return p != nil && p.mayRead(false) }) {
+	if onPartition(c.Node, g, func(p *partition) bool { return p != nil && p.mayRead(false) }) {
 		t.Error("what is not there is served")
 	}
-	c.meta.setStatus(2, proto.AppDropped)
+	c.Meta.SetStatus(2, proto.AppDropped)
 	testenv.Eventually(t, "the replica is gone", func() bool {
-		_, there := c.node.disks.Find(g)
-		return !there && onPartition(c.node, g, func(p *partition) bool { return p == nil })
+		_, there := c.Node.disks.Find(g)
+		return !there && onPartition(c.Node, g, func(p *partition) bool { return p == nil })
 	})
 }
 
@@ -158,9 +159,9 @@ func TestDamagedBackup(t *testing.T) {
 // away for a while, and the number of partitions is another one.
 func TestAnyMoment(t *testing.T) {
 	t.Parallel()
-	root, folder := withFolder(t)
+	root, folder := WithFolder(t)
 	g := newGroup(t, []int{1, 2, 1}, noFailover, folder, func(o *Options) { o.Backup.ArchiveEvery = 50 * time.Millisecond })
-	g.meta.groupTable(1, 4, 3, map[string]string{"backup.archive": "folder"})
+	g.meta.GroupTable(1, 4, 3, map[string]string{"backup.archive": "folder"})
 	g.full(1, 4, 3)
 	c := g.client()
 	rng := rand.New(rand.NewPCG(20, 26))
@@ -204,9 +205,9 @@ func TestAnyMoment(t *testing.T) {
 				t.Fatal(err)
 			}
 		case 3:
-			greeted := g.meta.greeted()
-			g.meta.hangUp() // as when another meta leads now
-			testenv.Eventually(t, "all nodes are back", func() bool { return g.meta.greeted() >= greeted+len(g.nodes) })
+			greeted := g.meta.Greeted()
+			g.meta.HangUp() // as when another meta leads now
+			testenv.Eventually(t, "all nodes are back", func() bool { return g.meta.Greeted() >= greeted+len(g.nodes) })
 			from := g.primary(part0)
 			g.leadBy(g.secondary(part0))
 			if g.primary(part0) == from {
@@ -218,7 +219,7 @@ func TestAnyMoment(t *testing.T) {
 	g.archived(1, 4)
 	for i, m := range moments {
 		table, partitions := int32(10+i), int32(4+2*(i%2))
-		g.meta.groupTable(table, partitions, 1, restoreEnvs(1, 4, 1000, map[string]string{
+		g.meta.GroupTable(table, partitions, 1, restoreEnvs(1, 4, 1000, map[string]string{
 			"restore.time": strconv.FormatInt(m.at.UnixMicro(), 10),
 		}))
 		g.full(table, partitions, 1)

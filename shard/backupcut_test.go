@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // cutBackup plays the meta leader in a consistent backup of table 1, which has one partition.
@@ -22,39 +23,39 @@ const cutBackupID = 1000
 var cutPartition = proto.GPID{App: 1}
 
 func newCutBackup(t *testing.T, changes ...func(*Options)) cutBackup {
-	root, folder := withFolder(t)
+	root, folder := WithFolder(t)
 	c := newCluster(t, 1, append(changes, folder)...)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	return cutBackup{c, root}
 }
 
 // order repeats an order until its answer meets a condition.
 func (b cutBackup) order(cut int64, description string, until func(proto.BackupState) bool) (s proto.BackupState) {
-	b.t.Helper()
-	b.meta.with(func() { delete(b.meta.backups, cutPartition) })
-	testenv.Eventually(b.t, description, func() bool {
-		b.meta.push(proto.PeerBackupOrder, &proto.BackupOrder{
+	b.T.Helper()
+	b.Meta.With(func() { delete(b.Meta.Backups, cutPartition) })
+	testenv.Eventually(b.T, description, func() bool {
+		b.Meta.Push(proto.PeerBackupOrder, &proto.BackupOrder{
 			GPID: cutPartition, AppName: "t", BackupID: cutBackupID, Provider: "folder", Root: "r", Consistent: true, Cut: cut,
 		})
-		s = get(b.meta, func() proto.BackupState { return b.meta.backups[cutPartition] })
+		s = fixture.Get(b.Meta, func() proto.BackupState { return b.Meta.Backups[cutPartition] })
 		return s.Cut == cut && until(s)
 	})
 	return s
 }
 
 func (b cutBackup) prepare() {
-	b.t.Helper()
+	b.T.Helper()
 	b.order(0, "a prepared checkpoint", func(s proto.BackupState) bool { return s.Prepared })
 }
 
 // barrier reports whether the partition passes a step.
 func (b cutBackup) barrier(cut int64, release bool) bool {
-	b.t.Helper()
+	b.T.Helper()
 	step := proto.Barrier{BackupID: cutBackupID, App: 1, Cut: cut, Release: release}
-	b.meta.push(proto.PeerBarrierOrder, &proto.BarrierOrder{Barrier: step, Parts: []int32{0}})
+	b.Meta.Push(proto.PeerBarrierOrder, &proto.BarrierOrder{Barrier: step, Parts: []int32{0}})
 	var answer proto.BarrierState
-	testenv.Eventually(b.t, "an answer to the barrier", func() bool {
-		answer = get(b.meta, func() proto.BarrierState { return b.meta.barrier })
+	testenv.Eventually(b.T, "an answer to the barrier", func() bool {
+		answer = fixture.Get(b.Meta, func() proto.BarrierState { return b.Meta.Barrier })
 		return answer.Barrier == step
 	})
 	return answer.Passed == 1
@@ -62,8 +63,8 @@ func (b cutBackup) barrier(cut int64, release bool) bool {
 
 // cut passes a barrier with an ID above after. A gate refuses the first ones while it rests.
 func (b cutBackup) cut(after int64) int64 {
-	b.t.Helper()
-	testenv.Eventually(b.t, "a cut", func() bool {
+	b.T.Helper()
+	testenv.Eventually(b.T, "a cut", func() bool {
 		after++
 		return b.barrier(after, false) && b.barrier(after, true)
 	})
@@ -71,7 +72,7 @@ func (b cutBackup) cut(after int64) int64 {
 }
 
 func (b cutBackup) upload(cut int64) (folder string) {
-	b.t.Helper()
+	b.T.Helper()
 	return b.order(cut, "the upload", func(s proto.BackupState) bool { return s.Step == proto.BackupDone }).Folder
 }
 
@@ -85,8 +86,8 @@ func TestBackupEndsAtItsCut(t *testing.T) {
 }
 
 func backUpTwoCuts(t *testing.T, b cutBackup) {
-	client := b.dial()
-	put := func(key, value string) { client.put(1, 1, key, "s", value) }
+	client := b.Dial()
+	put := func(key, value string) { client.Put(1, 1, key, "s", value) }
 	put("checkpointed", "1")
 	b.prepare()
 	put("abandoned", "1")
@@ -123,13 +124,13 @@ func backUpTwoCuts(t *testing.T, b cutBackup) {
 	if stored, err := store.List(t.Context(), filepath.Dir(part.Path(part.Files[0]))); err != nil || len(stored) != len(part.Files)+1 {
 		t.Errorf("the folder has %v for the files %v: %v", stored, part.Files, err)
 	}
-	b.table(2, 1, restoreEnvs(1, 1, cutBackupID, nil))
+	b.Table(2, 1, restoreEnvs(1, 1, cutBackupID, nil))
 	for key, want := range map[string]string{"checkpointed": "2", "abandoned": "1", "logged": "1", "late": ""} {
-		if got, _ := client.get(2, 1, key, "s"); got != want {
+		if got, _ := client.Get(2, 1, key, "s"); got != want {
 			t.Errorf("%s is %q, want %q", key, got, want)
 		}
 	}
-	folders := onPartition(b.node, cutPartition, func(p *partition) string { return p.dir.Checkpoints() })
+	folders := onPartition(b.Node, cutPartition, func(p *partition) string { return p.dir.Checkpoints() })
 	testenv.Eventually(t, "the checkpoints to be removed", func() bool { left, _ := os.ReadDir(folders); return len(left) == 0 })
 }
 
@@ -137,13 +138,13 @@ func backUpTwoCuts(t *testing.T, b cutBackup) {
 func TestWaitingWriteBreaksTheBarrier(t *testing.T) {
 	t.Parallel()
 	b := newCutBackup(t)
-	client := b.dial()
-	client.put(1, 1, "key", "s", "before")
+	client := b.Dial()
+	client.Put(1, 1, "key", "s", "before")
 	b.prepare()
 	if !b.barrier(1, false) {
 		t.Fatal("the hold is refused")
 	}
-	client.put(1, 1, "key", "s", "during")
+	client.Put(1, 1, "key", "s", "during")
 	if b.barrier(1, true) {
 		t.Error("a write has passed the hold, and the cut is valid")
 	}
@@ -155,6 +156,6 @@ func TestRestartLosesTheCut(t *testing.T) {
 	b := newCutBackup(t)
 	b.prepare()
 	cut := b.cut(0)
-	b.restart(1)
+	b.Restart(1)
 	b.order(cut, "the cut to be reported lost", func(s proto.BackupState) bool { return s.CutLost })
 }

@@ -19,12 +19,12 @@ func (c *cluster) commitSlots(g proto.GPID, records ...txn.Record) {
 	for _, r := range records {
 		b.PutTransaction(r.Slot, r.Content, nil)
 	}
-	decree := onPartition(c.node, g, func(p *partition) proto.Decree {
+	decree := onPartition(c.Node, g, func(p *partition) proto.Decree {
 		p.step(&consensus.Event{Kind: consensus.EventPropose, Timestamp: p.writes.Stamp(), Batch: b.Bytes()})
 		return p.replica.Prepared()
 	})
-	testenv.Eventually(c.t, "the slots to be committed", func() bool {
-		return onPartition(c.node, g, func(p *partition) bool { return p.replica.Committed() >= decree })
+	testenv.Eventually(c.T, "the slots to be committed", func() bool {
+		return onPartition(c.Node, g, func(p *partition) bool { return p.replica.Committed() >= decree })
 	})
 }
 
@@ -32,7 +32,7 @@ func (c *cluster) commitSlots(g proto.GPID, records ...txn.Record) {
 func TestBackupOfATableWithTransactionsNamesItsVersion(t *testing.T) {
 	t.Parallel()
 	b := newCutBackup(t)
-	b.dial().put(1, 1, "key", "s", "v")
+	b.Dial().Put(1, 1, "key", "s", "v")
 	file, cut := filepath.Join(b.root, "r", "1000", "t_1", "meta", "cluster_version"), int64(0)
 	for _, directory := range []string{"absent", "in the log", "in the checkpoint"} {
 		b.prepare()

@@ -9,11 +9,12 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 func (s *solo) copyRecord(id proto.WriteID, key, value string) (seq int32) {
 	var b engine.BatchBuilder
-	b.Put(rawKey(key, ""), 0, 0, []byte(value))
+	b.Put(fixture.RawKey(key, ""), 0, 0, []byte(value))
 	s.turn(func() {
 		seq = s.request(proto.CodeBulkLoad, solo1, func(dst []byte) []byte {
 			return (&proto.LoadRequest{Since: proto.LoadNow, Records: b.Bytes()}).AppendArgs(id.Append(dst))

@@ -7,6 +7,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Serving costs what a request costs apart from sockets and storage: frame, admission, the turn, the reply. One operation is
@@ -62,14 +63,14 @@ func (h *hot) commit(b *testing.B) bool {
 }
 
 func BenchmarkServeGet(b *testing.B) {
-	benchmarkServe(b, proto.CodeGet, keyArgs("hash", "sort"), false)
+	benchmarkServe(b, proto.CodeGet, fixture.KeyArgs("hash", "sort"), false)
 }
 
 // BenchmarkServeGetLoggedIn is BenchmarkServeGet for a client with rights of its own.
 func BenchmarkServeGetLoggedIn(b *testing.B) {
 	for _, perTurn := range []int{1, 16, 64} {
 		b.Run("turn="+strconv.Itoa(perTurn), func(b *testing.B) {
-			h := newHot(b, proto.CodeGet, keyArgs("hash", "sort"), perTurn)
+			h := newHot(b, proto.CodeGet, fixture.KeyArgs("hash", "sort"), perTurn)
 			h.logIn()
 			b.ReportAllocs()
 			b.ResetTimer()
@@ -83,13 +84,13 @@ func BenchmarkServeGetLoggedIn(b *testing.B) {
 
 // BenchmarkServePut includes the append to the log and the commit, not the write of the log.
 func BenchmarkServePut(b *testing.B) {
-	benchmarkServe(b, proto.CodePut, putArgs("hash", "sort", string(make([]byte, 100))), true)
+	benchmarkServe(b, proto.CodePut, fixture.PutArgs("hash", "sort", string(make([]byte, 100))), true)
 }
 
 // In a partition with Redis collections a put is queued and looks up the head of its key.
 func BenchmarkServePutBesideRedisKeys(b *testing.B) {
 	const perTurn = 64
-	h := newHot(b, proto.CodePut, putArgs("hash", "sort", string(make([]byte, 100))), perTurn)
+	h := newHot(b, proto.CodePut, fixture.PutArgs("hash", "sort", string(make([]byte, 100))), perTurn)
 	h.do(func() { h.sh.partitions[proto.GPID{App: 1}].env.NoteRedisHead() })
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -100,14 +101,14 @@ func BenchmarkServePutBesideRedisKeys(b *testing.B) {
 }
 
 func BenchmarkServeIncr(b *testing.B) {
-	benchmarkServe(b, proto.CodeIncr, incrArgs("hash", "sort", 1), true)
+	benchmarkServe(b, proto.CodeIncr, fixture.IncrArgs("hash", "sort", 1), true)
 }
 
 // BenchmarkForward is one frame's way through the batch to the owner and its reply's way back, without the two wake-ups.
 func BenchmarkForward(b *testing.B) {
 	for _, perTurn := range []int{1, 64} {
 		b.Run("turn="+strconv.Itoa(perTurn), func(b *testing.B) {
-			h := newHot(b, proto.CodeGet, keyArgs("hash", "sort"), perTurn)
+			h := newHot(b, proto.CodeGet, fixture.KeyArgs("hash", "sort"), perTurn)
 			b.ReportAllocs()
 			h.do(func() {
 				forwards := session.NewForwards(1, 2)
@@ -130,7 +131,7 @@ func BenchmarkForward(b *testing.B) {
 func BenchmarkCommit(b *testing.B) {
 	for _, window := range []int{16, 2048} {
 		b.Run("window="+strconv.Itoa(window), func(b *testing.B) {
-			h := newHot(b, proto.CodePut, putArgs("hash", "sort", "value"), 1)
+			h := newHot(b, proto.CodePut, fixture.PutArgs("hash", "sort", "value"), 1)
 			b.ReportAllocs()
 			b.ResetTimer()
 			h.rounds(b, window, func() bool {

@@ -20,24 +20,25 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // loadedCount is what the files of ingesting have under the key "n".
 const loadedCount = 1_000_000
 
 // ingesting is a group with a table of one partition, whose members are ready to load a file.
-func ingesting(t *testing.T) (*group, *loading) {
-	root, folder := withFolder(t)
-	door := newClientDoor(t)
+func ingesting(t *testing.T) (*group, *fixture.Loading) {
+	root, folder := WithFolder(t)
+	door := fixture.NewClientDoor(t)
 	// Another ballot would have records written.
-	g := newGroup(t, []int{1, 2, 1}, folder, door.known, patientTiming)
-	door.of(g.meta)
-	g.meta.groupTable(1, 1, 3)
+	g := newGroup(t, []int{1, 2, 1}, folder, door.Known, patientTiming)
+	door.Of(g.meta)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 
-	records := map[string]string{string(rawKey("n", "s")): strconv.Itoa(loadedCount)}
+	records := map[string]string{string(fixture.RawKey("n", "s")): strconv.Itoa(loadedCount)}
 	for i := range 100 {
-		records[string(rawKey(fmt.Sprint("k", i), "s"))] = "loaded"
+		records[string(fixture.RawKey(fmt.Sprint("k", i), "s"))] = "loaded"
 	}
 	name := filepath.Join(t.TempDir(), "1.sst")
 	w, err := rocks.NewSSTWriter(name)
@@ -56,13 +57,13 @@ func ingesting(t *testing.T) (*group, *loading) {
 	noError(t, errors.Join(err, f.Close()))
 	noError(t, bulkload.WritePartition(t.Context(), store, "in", 0, []backup.File{{Name: "1.sst", Size: size, MD5: info.MD5}}))
 
-	l := newLoading(t, g.meta, 1, 1, "in")
-	for _, node := range l.members(part0) {
-		if !l.until(part0, node, proto.LoadFetch, proto.LoadReady).Ingests {
+	l := fixture.NewLoading(t, g.meta, 1, 1, "in")
+	for _, node := range l.Members(part0) {
+		if !l.Until(part0, node, proto.LoadFetch, proto.LoadReady).Ingests {
 			t.Fatal("a member cannot ingest the file")
 		}
 	}
-	l.order.Since, l.order.Whole = time.Now().UnixMicro(), g.meta.config(part0).Ballot
+	l.Order.Since, l.Order.Whole = time.Now().UnixMicro(), g.meta.Config(part0).Ballot
 	return g, l
 }
 
@@ -74,10 +75,10 @@ func noError(t *testing.T, err error) {
 }
 
 // write makes the primary load the partition, and reports whether it used ingestion.
-func (l *loading) write(g *group) (ingested bool) {
+func write(l *fixture.Loading, g *group) (ingested bool) {
 	primary := g.primary(part0)
-	l.until(part0, primary.id, proto.LoadWrite, proto.LoadDone)
-	return onPartition(primary.node, part0, func(p *partition) bool { return p.settled().(engine.Ingester).Ingested() == l.order.Load })
+	l.Until(part0, primary.id, proto.LoadWrite, proto.LoadDone)
+	return onPartition(primary.node, part0, func(p *partition) bool { return p.settled().(engine.Ingester).Ingested() == l.Order.Load })
 }
 
 func (g *group) holds(key, want string) {
@@ -99,10 +100,10 @@ func TestIngestion(t *testing.T) {
 	var stop atomic.Bool
 	var before, after atomic.Int64
 	for range 4 {
-		conn := dialNode(t, g.primary(part0).opts.Listen)
+		conn := fixture.DialNode(t, g.primary(part0).opts.Listen)
 		adding.Go(func() {
 			for !stop.Load() {
-				if conn.number(conn.call(proto.CodeIncr, part0, 0, incrArgs("n", "s", 1))) > loadedCount {
+				if conn.Number(conn.Call(proto.CodeIncr, part0, 0, fixture.IncrArgs("n", "s", 1))) > loadedCount {
 					after.Add(1)
 				} else {
 					before.Add(1)
@@ -112,7 +113,7 @@ func TestIngestion(t *testing.T) {
 	}
 	defer func() { stop.Store(true); adding.Wait() }()
 	testenv.Eventually(t, "increments before the load", func() bool { return before.Load() > 20 })
-	if !l.write(g) {
+	if !write(l, g) {
 		t.Error("records were written")
 	}
 	testenv.Eventually(t, "increments after the load", func() bool { return after.Load() > 20 })
@@ -122,12 +123,12 @@ func TestIngestion(t *testing.T) {
 	g.holds("k1", "loaded")
 
 	noError(t, c.put(1, 1, "k2", "after"))
-	l.everywhere(proto.LoadHold, proto.LoadHeld)
-	l.write(g)
+	l.Everywhere(proto.LoadHold, proto.LoadHeld)
+	write(l, g)
 	g.holds("k2", "after")
 
 	// Each member has it for itself, without the files.
-	l.everywhere(proto.LoadForget, proto.LoadGone)
+	l.Everywhere(proto.LoadForget, proto.LoadGone)
 	stopTogether(g.nodes...)
 	for _, m := range g.nodes {
 		if left, _ := filepath.Glob(filepath.Join(m.dir, "loading", "*")); len(left) > 0 {
@@ -145,13 +146,13 @@ func TestIngestion(t *testing.T) {
 func TestLearningPastAnIngestion(t *testing.T) {
 	t.Parallel()
 	g, l := ingesting(t)
-	if !l.write(g) {
+	if !write(l, g) {
 		t.Fatal("records were written")
 	}
-	l.everywhere(proto.LoadForget, proto.LoadGone)
+	l.Everywhere(proto.LoadForget, proto.LoadGone)
 	newcomer := g.add(1)
 	g.secondary(part0).stop()
-	testenv.Eventually(t, "the newcomer is a member", func() bool { return slices.Contains(g.meta.config(part0).Secondaries, newcomer.id) })
+	testenv.Eventually(t, "the newcomer is a member", func() bool { return slices.Contains(g.meta.Config(part0).Secondaries, newcomer.id) })
 	g.same(1, 1)
 	if content, _ := newcomer.content(part0); len(content) != 101 {
 		t.Errorf("it has %d records", len(content))
@@ -160,23 +161,23 @@ func TestLearningPastAnIngestion(t *testing.T) {
 
 func TestRecordsInPlaceOfAnIngestion(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*group, *loading){
-		"members have changed": func(_ *group, l *loading) { l.order.Whole-- },
-		"somebody follows the changes": func(g *group, _ *loading) {
+	for name, change := range map[string]func(*group, *fixture.Loading){
+		"members have changed": func(_ *group, l *fixture.Loading) { l.Order.Whole-- },
+		"somebody follows the changes": func(g *group, _ *fixture.Loading) {
 			onPartition(g.primary(part0).node, part0, func(p *partition) bool {
 				p.shared.Reads(1, p.replica.Committed(), p.shard.loop.Now())
 				return true
 			})
 		},
-		"clients have seen records": func(g *group, l *loading) {
-			l.until(part0, g.secondary(part0).id, proto.LoadWrite, proto.LoadDone)
+		"clients have seen records": func(g *group, l *fixture.Loading) {
+			l.Until(part0, g.secondary(part0).id, proto.LoadWrite, proto.LoadDone)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, l := ingesting(t)
 			change(g, l)
 			noError(t, g.client().put(1, 1, "k2", "since"))
-			if l.write(g) {
+			if write(l, g) {
 				t.Error("the files were ingested")
 			}
 			g.holds("k1", "loaded")

@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Only a large read of a restricted table is paced in the lane of long reads, with the same result.
@@ -21,7 +22,9 @@ func TestLargeReadsOfARestrictedTableArePaced(t *testing.T) {
 	p := s.open(solo1, mem.New(mem.Options{}))
 	for hashKey, size := range map[string]int{"small": 100, "large": 15 << 10} {
 		for i := range records {
-			s.turn(func() { s.request(proto.CodePut, solo1, putArgs(hashKey, seqName(i), strings.Repeat("v", size))) })
+			s.turn(func() {
+				s.request(proto.CodePut, solo1, fixture.PutArgs(hashKey, seqName(i), strings.Repeat("v", size)))
+			})
 			s.finish()
 		}
 	}
@@ -73,26 +76,26 @@ func TestLargeReadsOfARestrictedTableArePaced(t *testing.T) {
 func TestManyLargeGetsInOneTurn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	cl := c.dial()
+	c.Table(1, 1, nil)
+	cl := c.Dial()
 	value := strings.Repeat("y", 900<<10)
-	cl.put(1, 1, "big", "s", value)
-	g, h := partOf(1, 1, "big")
+	cl.Put(1, 1, "big", "s", value)
+	g, h := fixture.PartOf(1, 1, "big")
 	n := 1500 // more than a gigabyte in all
-	if raceEnabled || testing.Short() {
+	if fixture.RaceEnabled || testing.Short() {
 		n = 150
 	}
 	for range n {
-		cl.add(proto.CodeGet, g, h, keyArgs("big", "s"))
+		cl.Add(proto.CodeGet, g, h, fixture.KeyArgs("big", "s"))
 	}
-	go cl.conn.Write(cl.out)
+	go cl.Conn.Write(cl.Out)
 	for i := range n {
-		if v, ok := cl.value(cl.recv()); !ok || v != value {
+		if v, ok := cl.Value(cl.Recv()); !ok || v != value {
 			t.Fatalf("get %d: %d bytes, %v", i, len(v), ok)
 		}
 	}
-	c.quiet()
-	if kept := onPartition(c.node, g, func(p *partition) int { return p.shard.gets.Kept() }); kept > engine.MaxKept {
+	c.Quiet()
+	if kept := onPartition(c.Node, g, func(p *partition) int { return p.shard.gets.Kept() }); kept > engine.MaxKept {
 		t.Errorf("%d bytes kept", kept)
 	}
 }

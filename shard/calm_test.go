@@ -17,7 +17,7 @@ func TestCalmReplicasAreNotTicked(t *testing.T) {
 	const partitions = warmAhead + 1 // ticked in two parts
 	// With short leases a busy machine loses one again and again, and never becomes calm.
 	g := newGroup(t, []int{1, 1, 1}, quickly, func(o *Options) { o.Timing = consensus.DefaultTiming() })
-	g.meta.groupTable(1, partitions, 3)
+	g.meta.GroupTable(1, partitions, 3)
 	g.full(1, partitions, 3)
 	ticked := func(m *groupNode) (n int) {
 		onShard(m.node, 0, func(sh *Shard) { n = len(sh.ticks.ticking) })

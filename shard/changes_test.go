@@ -6,6 +6,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // askChanges asks, without waiting, for the changes from a distance after the committed decree.
@@ -25,7 +26,7 @@ func TestFeedDoesNotEndWhileAWriteIsUncommitted(t *testing.T) {
 	s.put("k", "1")
 	s.finish()
 	s.want(askChanges(s, p, 1), proto.ErrOK)
-	s.turn(func() { s.request(proto.CodePut, solo1, putArgs("k", "", "2")) })
+	s.turn(func() { s.request(proto.CodePut, solo1, fixture.PutArgs("k", "", "2")) })
 	s.want(askChanges(s, p, 1), proto.ErrInvalidState)
 	s.finish()
 	s.want(askChanges(s, p, 1), proto.ErrOK)

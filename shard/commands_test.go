@@ -12,19 +12,20 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/admin"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 func TestRemoteCommands(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(o *Options) { o.ConfigText = "cluster_name = \"test\"\n"; o.TransferRate = 7 << 20 })
-	c.table(1, 2, map[string]string{"business.info": "x", "default_ttl": "0"})
-	addr := c.opts.Listen
-	help := remote(t, addr, "help")
+	c.Table(1, 2, map[string]string{"business.info": "x", "default_ttl": "0"})
+	addr := c.Opts.Listen
+	help := fixture.Remote(t, addr, "help")
 	for name := range admin.Commands() {
 		if !strings.Contains(help, "\n"+name+" - ") {
 			t.Errorf("help does not name %s", name)
 		}
-		if one := remote(t, addr, "help", name); !strings.HasPrefix(one, name+" - ") || strings.Count(one, "\n") != 2 {
+		if one := fixture.Remote(t, addr, "help", name); !strings.HasPrefix(one, name+" - ") || strings.Count(one, "\n") != 2 {
 			t.Errorf("help of %s: %q", name, one)
 		}
 	}
@@ -53,42 +54,42 @@ func TestRemoteCommands(t *testing.T) {
 		{"replica.kill_partition a", "invalid arguments: kill_partition [app_id [partition_index]]"},
 	} {
 		words := strings.Fields(tc.line)
-		if got := remote(t, addr, words[0], words[1:]...); got != tc.want {
+		if got := fixture.Remote(t, addr, words[0], words[1:]...); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.line, got, tc.want)
 		}
 	}
-	if got := c.node.transferBudget.Stats().Rate; got != 7<<20 {
+	if got := c.Node.transferBudget.Stats().Rate; got != 7<<20 {
 		t.Errorf("the rate of copies is %d", got)
 	}
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local).UnixMilli()
-	onPartition(c.node, proto.GPID{App: 1}, func(p *partition) bool {
+	onPartition(c.Node, proto.GPID{App: 1}, func(p *partition) bool {
 		p.compact.Ended, p.compact.Took, p.compact.Enqueued, p.compact.Began = at, 77, at+1000, at+2000
 		return true
 	})
 	want := `{"last_finish":"2026-01-02 03:04:05","last_used_ms":"77","recent_enqueue_at":"2026-01-02 03:04:06","recent_start_at":"2026-01-02 03:04:07"}`
-	if got := remote(t, addr, "replica.query-compact", "1.0"); !strings.HasSuffix(got, "@P : "+want) {
+	if got := fixture.Remote(t, addr, "replica.query-compact", "1.0"); !strings.HasSuffix(got, "@P : "+want) {
 		t.Errorf("query-compact: %s", got)
 	}
 	var info map[string]string
-	if err := json.Unmarshal([]byte(remote(t, addr, "server-info")), &info); err != nil || info["version"] != Version || info["start_time"] == "" {
+	if err := json.Unmarshal([]byte(fixture.Remote(t, addr, "server-info")), &info); err != nil || info["version"] != Version || info["start_time"] == "" {
 		t.Errorf("server-info: %v, %v", info, err)
 	}
 
-	cl := c.dial()
-	cl.put(1, 2, "k", "", "v")
-	if got := remote(t, addr, deny, "true"); got != ok {
+	cl := c.Dial()
+	cl.Put(1, 2, "k", "", "v")
+	if got := fixture.Remote(t, addr, deny, "true"); got != ok {
 		t.Fatal(got)
 	}
-	g, h := partOf(1, 2, "k")
-	cl.add(proto.CodeGet, g, h, keyArgs("k", "")) // gets no answer
-	if r := cl.call(proto.CodeNegotiation, proto.GPID{}, 0, noArgs); r.Seq != cl.seq {
+	g, h := fixture.PartOf(1, 2, "k")
+	cl.Add(proto.CodeGet, g, h, fixture.KeyArgs("k", "")) // gets no answer
+	if r := cl.Call(proto.CodeNegotiation, proto.GPID{}, 0, fixture.NoArgs); r.Seq != cl.Seq {
 		t.Errorf("reply to %d", r.Seq)
 	}
-	c.quiet()
-	if got := remote(t, addr, deny, "false"); got != ok {
+	c.Quiet()
+	if got := fixture.Remote(t, addr, deny, "false"); got != ok {
 		t.Fatal(got)
 	}
-	if v, found := cl.get(1, 2, "k", ""); !found || v != "v" {
+	if v, found := cl.Get(1, 2, "k", ""); !found || v != "v" {
 		t.Errorf("read %q", v)
 	}
 }
@@ -97,14 +98,14 @@ func TestRemoteCommands(t *testing.T) {
 func TestKillPartition(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1}, noFailover)
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	c := g.client()
 	if err := c.put(1, 1, "k", "v"); err != nil {
 		t.Fatal(err)
 	}
 	m := g.secondary(part0)
-	if got := remote(t, m.opts.Listen, "replica.kill_partition", "1", "0"); got != "killed 1 partitions, left 0 of one member alone" {
+	if got := fixture.Remote(t, m.opts.Listen, "replica.kill_partition", "1", "0"); got != "killed 1 partitions, left 0 of one member alone" {
 		t.Error(got)
 	}
 	// Its primary notices when it has something to send. Of an idle one the metas take care.
@@ -124,9 +125,9 @@ func TestKillPartition(t *testing.T) {
 func TestKeptCheckpoints(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, map[string]string{"rocksdb.checkpoint.reserve_min_count": "1", "rocksdb.checkpoint.reserve_time_seconds": "0"})
-	cl := c.dial()
-	dir := onPartition(c.node, only, func(p *partition) datadir.Replica { return p.dir })
+	c.Table(1, 1, map[string]string{"rocksdb.checkpoint.reserve_min_count": "1", "rocksdb.checkpoint.reserve_time_seconds": "0"})
+	cl := c.Dial()
+	dir := onPartition(c.Node, only, func(p *partition) datadir.Replica { return p.dir })
 	kept := func() (names []string) {
 		all, err := filepath.Glob(filepath.Join(dir.Path, "checkpoint.*"))
 		if err != nil {
@@ -136,17 +137,17 @@ func TestKeptCheckpoints(t *testing.T) {
 	}
 	trigger := func() {
 		t.Helper()
-		want := "1 processed, 0 not found\n    1.0@" + c.opts.Listen + "@P : triggered"
-		if got := remote(t, c.opts.Listen, "replica.trigger-checkpoint", "1.0"); got != want {
+		want := "1 processed, 0 not found\n    1.0@" + c.Opts.Listen + "@P : triggered"
+		if got := fixture.Remote(t, c.Opts.Listen, "replica.trigger-checkpoint", "1.0"); got != want {
 			t.Fatalf("%q", got)
 		}
 		testenv.Eventually(t, "the checkpoint is made", func() bool {
-			return onPartition(c.node, only, func(p *partition) bool { return !p.checkpointing })
+			return onPartition(c.Node, only, func(p *partition) bool { return !p.checkpointing })
 		})
 	}
 	for i := range 3 {
-		cl.put(1, 1, "k", "", fmt.Sprint(i))
-		decree := onPartition(c.node, only, func(p *partition) proto.Decree { return p.replica.Committed() })
+		cl.Put(1, 1, "k", "", fmt.Sprint(i))
+		decree := onPartition(c.Node, only, func(p *partition) proto.Decree { return p.replica.Committed() })
 		trigger()
 		if names := kept(); len(names) != 1 || filepath.Base(names[0]) != fmt.Sprint("checkpoint.", decree) {
 			t.Errorf("after decree %d: %q", decree, names)
@@ -156,19 +157,19 @@ func TestKeptCheckpoints(t *testing.T) {
 	if names := kept(); len(names) != 1 {
 		t.Errorf("%q", names)
 	}
-	c.meta.setEnvs(1, nil)
+	c.Meta.SetEnvs(1, nil)
 	testenv.Eventually(t, "the envs are gone", func() bool {
-		return onPartition(c.node, only, func(p *partition) bool { return p.settings.CheckpointMin == 0 })
+		return onPartition(c.Node, only, func(p *partition) bool { return p.settings.CheckpointMin == 0 })
 	})
 	for i := range 3 {
-		cl.put(1, 1, "k", "", fmt.Sprint(i))
+		cl.Put(1, 1, "k", "", fmt.Sprint(i))
 		trigger()
 	}
 	names := kept()
 	if len(names) != 4 {
 		t.Fatalf("of young checkpoints %q are left", names)
 	}
-	later := c.node.clock.Read()
+	later := c.Node.clock.Read()
 	later.Micros += time.Hour.Microseconds()
 	if err := dir.DropCheckpoints(defaultCheckpointMin, defaultCheckpointTime, later); err != nil || len(kept()) != 2 {
 		t.Errorf("of old ones %q, %v", kept(), err)

@@ -13,6 +13,7 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/callgrind"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // countedLoad is a load of make perf-counts. The gate compares loads by name, so a load whose
@@ -92,7 +93,7 @@ func newNativeClient(s *stepped) *nativeClient {
 	}
 	for i := range s.partitions {
 		c.primaries = append(c.primaries, c.conns[s.primaryOf(proto.GPID{App: 1, Part: i})])
-		c.add(proto.CodeGet, proto.GPID{App: 1, Part: i}, 0, keyArgs("none", "")) // proves the accept
+		c.add(proto.CodeGet, proto.GPID{App: 1, Part: i}, 0, fixture.KeyArgs("none", "")) // proves the accept
 	}
 	c.await(func([]byte) (proto.StorageStatus, error) { return proto.StorageOK, nil })
 	s.pause()
@@ -128,16 +129,16 @@ func (c *nativeClient) await(check func(body []byte) (proto.StorageStatus, error
 func (c *nativeClient) batch(code proto.Code, n int, next func() int) int {
 	for range n {
 		key := fmt.Sprintf("%032d", next()) // the keys and values of pegasus-bench
-		g, hash := partOf(1, c.partitions, key)
+		g, hash := fixture.PartOf(1, c.partitions, key)
 		if code == proto.CodeGet {
-			c.add(code, g, hash, keyArgs(key, ""))
+			c.add(code, g, hash, fixture.KeyArgs(key, ""))
 			continue
 		}
 		value := make([]byte, len(countedValue))
 		for i := range value {
 			value[i] = byte(c.random.Uint32())
 		}
-		c.add(code, g, hash, putArgs(key, "", string(value)))
+		c.add(code, g, hash, fixture.PutArgs(key, "", string(value)))
 	}
 	c.await(func(body []byte) (proto.StorageStatus, error) {
 		if code == proto.CodeGet {

@@ -28,7 +28,7 @@ func TestNeighbours(t *testing.T) {
 	}
 	// After a stall the meta leader seems lost, so a server watches witnesses for a few rounds.
 	testenv.Eventually(t, "no server watches another without a table", func() bool { return lonely() == 4 })
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	l := g.load(1, 1, 2)
 	l.more(g, 50)
@@ -38,9 +38,9 @@ func TestNeighbours(t *testing.T) {
 	old := g.primary(part0)
 	thaw := old.freeze()
 	defer thaw()
-	g.meta.with(func() { g.meta.group.away[old.id] = true })
+	g.meta.With(func() { g.meta.Group.Away[old.id] = true })
 	testenv.Eventually(t, "the others are the members", func() bool {
-		c := g.meta.config(part0)
+		c := g.meta.Config(part0)
 		return c.Primary != old.id && len(c.Secondaries) == 2 && !slices.Contains(c.Secondaries, old.id)
 	})
 	thaw()

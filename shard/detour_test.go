@@ -9,26 +9,27 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // detour sends a request in the name of a user, for the server to pass on to a target.
-func (c *testClient) detour(target *groupNode, user string, code proto.Code, args func([]byte) []byte) proto.ErrCode {
-	c.t.Helper()
-	c.seq++
-	frame, mark := proto.AppendRequest(c.out, code, part0, c.seq, requestTimeoutMS, proto.KeyHash([]byte("h")))
-	c.out = proto.FinishDetour(args(frame), mark, user, target.id)
-	c.flush()
-	reply := c.recv()
+func detour(c *fixture.Client, target *groupNode, user string, code proto.Code, args func([]byte) []byte) proto.ErrCode {
+	c.T.Helper()
+	c.Seq++
+	frame, mark := proto.AppendRequest(c.Out, code, part0, c.Seq, fixture.RequestTimeoutMS, proto.KeyHash([]byte("h")))
+	c.Out = proto.FinishDetour(args(frame), mark, user, target.id)
+	c.Flush()
+	reply := c.Recv()
 	return reply.Code()
 }
 
 // The primary authorizes a detour as a request of its user, and only servers may ask for one.
 func TestDetourKeepsPermissions(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, []int{1, 1}, patientTiming, guarded(t, access.Required))
-	g.meta.groupTable(1, 1, 2)
+	g := newGroup(t, []int{1, 1}, patientTiming, Guarded(t, access.Required))
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
-	book := bookOf(t, 5)
+	book := fixture.BookOf(t, 5)
 	for i := range book.Grants {
 		book.Grants[i].On = "*"
 	}
@@ -45,31 +46,31 @@ func TestDetourKeepsPermissions(t *testing.T) {
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
-	member := &testClient{t: t, conn: conn, in: bufio.NewReader(conn)}
-	writer := dialNode(t, third.opts.Listen)
-	if err := writer.logIn("writer", "writer"); err != nil {
+	member := &fixture.Client{T: t, Conn: conn, In: bufio.NewReader(conn)}
+	writer := fixture.DialNode(t, third.opts.Listen)
+	if err := writer.LogIn("writer", "writer"); err != nil {
 		t.Fatal(err)
 	}
 	name := func(user string) string { return (&access.Principal{Name: user}).RelayName() }
-	put := putArgs("h", "s", "v")
+	put := fixture.PutArgs("h", "s", "v")
 	for _, c := range []struct {
 		what string
-		from *testClient
+		from *fixture.Client
 		user string
 		code proto.Code
 		args func([]byte) []byte
 		want proto.ErrCode
 	}{
-		{"a ping", member, login.MemberName, proto.CodeUnknown, noArgs, proto.ErrHandlerNotFound},
+		{"a ping", member, login.MemberName, proto.CodeUnknown, fixture.NoArgs, proto.ErrHandlerNotFound},
 		{"a write of a writer", member, name("writer"), proto.CodePut, put, proto.ErrOK},
-		{"a read of a reader", member, name("reader"), proto.CodeGet, keyArgs("h", "s"), proto.ErrOK},
+		{"a read of a reader", member, name("reader"), proto.CodeGet, fixture.KeyArgs("h", "s"), proto.ErrOK},
 		{"a write of a reader", member, name("reader"), proto.CodePut, put, proto.ErrACLDeny},
-		{"a read without a login", member, "", proto.CodeGet, keyArgs("h", "s"), proto.ErrACLDeny},
+		{"a read without a login", member, "", proto.CodeGet, fixture.KeyArgs("h", "s"), proto.ErrACLDeny},
 		{"a detour from a client", writer, name("writer"), proto.CodePut, put, proto.ErrACLDeny},
 	} {
 		var got proto.ErrCode
 		testenv.Eventually(t, c.what+" is not rejected for a stall", func() bool {
-			got = c.from.detour(primary, c.user, c.code, c.args)
+			got = detour(c.from, primary, c.user, c.code, c.args)
 			return got != proto.ErrInvalidState
 		})
 		if got != c.want {

@@ -18,7 +18,7 @@ func TestDeadSecondaryHoldsUpNobody(t *testing.T) {
 	t.Parallel()
 	const partitions = warmAhead + 1 // ticked in two parts
 	g := newGroup(t, []int{1, 2}, patientTiming)
-	g.meta.groupTable(1, partitions, 3)
+	g.meta.GroupTable(1, partitions, 3)
 	g.full(1, partitions, 2)
 	victim := g.add(2) // it leads nothing: how a dead primary is replaced is another matter
 	g.full(1, partitions, 3)
@@ -48,9 +48,9 @@ func TestDeadSecondaryHoldsUpNobody(t *testing.T) {
 func TestBrokenConnectionsKillNobody(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1}, patientTiming)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
-	before := g.meta.config(part0)
+	before := g.meta.Config(part0)
 	c := g.client()
 	for round := range 5 {
 		for _, m := range g.nodes {
@@ -62,7 +62,7 @@ func TestBrokenConnectionsKillNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if now := g.meta.config(part0); now.Ballot != before.Ballot {
+	if now := g.meta.Config(part0); now.Ballot != before.Ballot {
 		t.Errorf("%+v became %+v", before, now)
 	}
 }

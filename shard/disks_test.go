@@ -9,17 +9,18 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A disk that fails its probe is given up: its replicas fail, those of the other disk serve, meta is told at once, and new
 // replicas go elsewhere.
 func TestBrokenDisk(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, twoDisks(t))
-	c.table(1, 8, nil)
+	c := newCluster(t, 2, TwoDisks(t))
+	c.Table(1, 8, nil)
 	onTwo := func() (n int) {
 		for i := range int32(8) {
-			if onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) string { return p.dir.Tag }) == "two" {
+			if onPartition(c.Node, proto.GPID{App: 1, Part: i}, func(p *partition) string { return p.dir.Tag }) == "two" {
 				n++
 			}
 		}
@@ -29,26 +30,26 @@ func TestBrokenDisk(t *testing.T) {
 		t.Fatalf("%d of 8 replicas on the second disk", n)
 	}
 	cause := errors.New("a scratch")
-	root := c.node.disks.ByTag("two")
-	c.node.space.Fail(root, cause)
+	root := c.Node.disks.ByTag("two")
+	c.Node.space.Fail(root, cause)
 	for i := range int32(8) {
 		g := proto.GPID{App: 1, Part: i}
-		switch onPartition(c.node, g, func(p *partition) string { return p.dir.Tag }) {
+		switch onPartition(c.Node, g, func(p *partition) string { return p.dir.Tag }) {
 		case "two":
-			testenv.Eventually(t, "the replica is reported", func() bool { return strings.Contains(c.meta.report(g).Failure, "a scratch") })
+			testenv.Eventually(t, "the replica is reported", func() bool { return strings.Contains(c.Meta.Report(g).Failure, "a scratch") })
 		default:
-			if !onPartition(c.node, g, func(p *partition) bool { return p.mayRead(false) }) {
+			if !onPartition(c.Node, g, func(p *partition) bool { return p.mayRead(false) }) {
 				t.Errorf("%v on the other disk does not serve", g)
 			}
 		}
 	}
 	testenv.Eventually(t, "meta is told of the disk", func() bool {
-		s := c.meta.status(c.node.id)
+		s := status(c.Meta, c.Node.id)
 		return len(s.Disks) == 2 && s.Disks[0].Status == 0 && s.Disks[1].Status == 2 && s.Disks[1].Tag == "two"
 	})
-	c.table(2, 4, nil)
+	c.Table(2, 4, nil)
 	for i := range int32(4) {
-		if tag := onPartition(c.node, proto.GPID{App: 2, Part: i}, func(p *partition) string { return p.dir.Tag }); tag != "one" {
+		if tag := onPartition(c.Node, proto.GPID{App: 2, Part: i}, func(p *partition) string { return p.dir.Tag }); tag != "one" {
 			t.Errorf("a new replica on %s", tag)
 		}
 	}
@@ -57,12 +58,12 @@ func TestBrokenDisk(t *testing.T) {
 // A node starts without a directory that cannot be used, and is the same node; the replicas there come back with it.
 func TestStartWithoutADisk(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, twoDisks(t))
-	c.table(1, 4, nil)
-	fill(c.dial(), 1, 4, 40, "v")
-	id := c.node.id
-	dirs := c.opts.DataDirs
-	c.stop()
+	c := newCluster(t, 2, TwoDisks(t))
+	c.Table(1, 4, nil)
+	fixture.Fill(c.Dial(), 1, 4, 40, "v")
+	id := c.Node.id
+	dirs := c.Opts.DataDirs
+	c.Stop()
 	away := dirs[1].Path + ".away"
 	rename := func(from, to string) {
 		t.Helper()
@@ -75,39 +76,39 @@ func TestStartWithoutADisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := func() {
-		fresh := testOptions(t, c.dir, 2, c.opts.Metas...)
-		c.opts.Listen, c.opts.ShardPort = fresh.Listen, fresh.ShardPort
-		c.start()
+		fresh := NodeOptions(t, c.Dir, 2, c.Opts.Metas...)
+		c.Opts.Listen, c.Opts.ShardPort = fresh.Listen, fresh.ShardPort
+		c.Start()
 	}
 	again()
-	if c.node.id != id || c.node.disks.All()[1].Status() != datadir.Failed {
-		t.Errorf("node %v was %v, disk %v", c.node.id, id, c.node.disks.All()[1].Status())
+	if c.Node.id != id || c.Node.disks.All()[1].Status() != datadir.Failed {
+		t.Errorf("node %v was %v, disk %v", c.Node.id, id, c.Node.disks.All()[1].Status())
 	}
 	served := 0
 	for i := range int32(4) {
-		if onPartition(c.node, proto.GPID{App: 1, Part: i}, func(p *partition) bool { return p != nil }) {
+		if onPartition(c.Node, proto.GPID{App: 1, Part: i}, func(p *partition) bool { return p != nil }) {
 			served++
 		}
 	}
 	if served != 2 {
 		t.Errorf("%d replicas on the disk that is left", served)
 	}
-	c.stop()
+	c.Stop()
 	if err := os.Remove(dirs[1].Path); err != nil {
 		t.Fatal(err)
 	}
 	rename(away, dirs[1].Path)
 	again()
-	c.served(1, 4)
-	checkFill(c.dial(), 1, 4, 40, "v")
-	c.stop()
+	c.Served(1, 4)
+	fixture.CheckFill(c.Dial(), 1, 4, 40, "v")
+	c.Stop()
 
 	// Directories of two nodes are no node.
 	stranger := t.TempDir()
 	if err := datadir.WriteIdentity(stranger, proto.NodeID{9}); err != nil {
 		t.Fatal(err)
 	}
-	o := testOptions(t, c.dir, 2, c.opts.Metas...)
+	o := NodeOptions(t, c.Dir, 2, c.Opts.Metas...)
 	o.DataDirs = append(o.DataDirs, datadir.Spec{Path: stranger})
 	if n, err := Start(o); err == nil || !strings.Contains(err.Error(), "is of node") {
 		t.Errorf("started: %v, %v", n, err)

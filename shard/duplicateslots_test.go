@@ -8,26 +8,27 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A refusal would stop the sender for ever.
 func TestIncomingRecordsWithTheReservedHashKeyAreDropped(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	client, g, slot := c.dial(), proto.GPID{App: 1}, engine.TransactionKey(1)
+	c.Table(1, 1, nil)
+	client, g, slot := c.Dial(), proto.GPID{App: 1}, engine.TransactionKey(1)
 	var m proto.DuplicateRequest
-	for _, key := range [][]byte{slot, rawKey("k", "s")} { // alone, and before another record
+	for _, key := range [][]byte{slot, fixture.RawKey("k", "s")} { // alone, and before another record
 		put := proto.PutRequest{Key: key, Value: []byte("v")}
 		m.Entries.AddDuplicateEntry(&proto.DuplicateEntry{Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: put.AppendArgs(nil)})
-		if reply := client.call(proto.CodeDuplicate, g, 0, m.AppendArgs); reply.Code() != proto.ErrOK {
+		if reply := client.Call(proto.CodeDuplicate, g, 0, m.AppendArgs); reply.Code() != proto.ErrOK {
 			t.Fatal(reply.Code())
 		}
 	}
-	if got, _ := client.get(1, 1, "k", "s"); got != "v" {
+	if got, _ := client.Get(1, 1, "k", "s"); got != "v" {
 		t.Errorf("the other record is %q", got)
 	}
-	if onPartition(c.node, g, func(p *partition) engine.Outcome {
+	if onPartition(c.Node, g, func(p *partition) engine.Outcome {
 		var get engine.GetBatch
 		get.Add(slot)
 		p.settle()
@@ -42,18 +43,18 @@ func TestIncomingRecordsWithTheReservedHashKeyAreDropped(t *testing.T) {
 func TestDuplicationLagsWhileAnIntentIsOpen(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	g := proto.GPID{App: 1}
 	// An ID, the home, no locks and an effect. The fake meta server has no route to the home.
 	intent := slices.Concat([]byte("I0123456789abcdef\x00\x00"), []byte{0, 3, 0, 1, 'k', 1, 'v', 0, 0})
 	c.commitSlots(g, txn.Directory(1), txn.Record{Slot: 1, Content: intent})
 	await := func(description string, open bool) {
 		testenv.Eventually(t, description, func() bool {
-			r := get(c.meta, func() proto.DuplicationReport { return c.meta.duplicated[g] })
+			r := fixture.Get(c.Meta, func() proto.DuplicationReport { return c.Meta.Duplicated[g] })
 			return len(r.States) == 1 && (r.States[0].Lag > 0) == open && (r.Committed > r.States[0].Confirmed) == open
 		})
 	}
-	onPartition(c.node, g, func(p *partition) any {
+	onPartition(c.Node, g, func(p *partition) any {
 		settings := p.shard.tables[g.App]
 		settings.AppID = g.App
 		settings.Duplications = []proto.TableDuplication{{ID: 1, Paused: true, Confirmed: []proto.Decree{p.replica.Committed()}}}
@@ -62,7 +63,7 @@ func TestDuplicationLagsWhileAnIntentIsOpen(t *testing.T) {
 		return nil
 	})
 	await("no lag", false)
-	onPartition(c.node, g, func(p *partition) any {
+	onPartition(c.Node, g, func(p *partition) any {
 		p.resignTransactions()
 		p.txns = p.shard.transactions.Lead(featureReplica{p}, &p.txnStats) // loads the intent
 		return nil

@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // answered puts a record and tells whether it was answered without being applied.
@@ -35,7 +36,7 @@ func TestAnsweredBeforeApplied(t *testing.T) {
 		},
 		"incr": func(s *solo) string {
 			var r proto.IncrResponse
-			if err := r.DecodeResult(s.ask(proto.CodeIncr, incrArgs("n", "", 0))); err != nil {
+			if err := r.DecodeResult(s.ask(proto.CodeIncr, fixture.IncrArgs("n", "", 0))); err != nil {
 				return err.Error()
 			}
 			return fmt.Sprint(r.NewValue)
@@ -82,7 +83,7 @@ func TestAnsweredWithoutSpace(t *testing.T) {
 	}
 	full = true
 	get := func() (seq int32) {
-		s.turn(func() { seq = s.request(proto.CodeGet, solo1, keyArgs("a", "")) })
+		s.turn(func() { seq = s.request(proto.CodeGet, solo1, fixture.KeyArgs("a", "")) })
 		return seq
 	}
 	for range 2 {

@@ -16,9 +16,9 @@ func TestLogOfAnEncryptingServerHasNoKeys(t *testing.T) {
 	for _, encrypt := range []bool{false, true} {
 		core, lines := observer.New(zap.WarnLevel)
 		c := newCluster(t, 1, func(o *Options) { o.Encrypt, o.Logger = encrypt, zap.New(core) })
-		c.node.slow.Add(&slowlog.Entry{At: time.Now(), HashKey: []byte("confidential"), SortKey: []byte("confidential")})
+		c.Node.slow.Add(&slowlog.Entry{At: time.Now(), HashKey: []byte("confidential"), SortKey: []byte("confidential")})
 		line := lines.FilterMessage("slow request").All()[0].ContextMap()["what"].(string)
-		if entries, _ := c.node.slow.Newest(1); strings.Contains(line, "confidential") == encrypt || entries[0].HashKey == nil {
+		if entries, _ := c.Node.slow.Newest(1); strings.Contains(line, "confidential") == encrypt || entries[0].HashKey == nil {
 			t.Errorf("encryption %v: logged %q, kept %+v", encrypt, line, entries[0])
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/recovery"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A server that may not open as many files as its stores have says so, and changes nothing: with a
@@ -25,7 +26,7 @@ func TestStartWithTooFewFiles(t *testing.T) {
 		if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Start(testOptions(t, dir, 1, "127.0.0.1:1")) // no meta is called before the stores are open
+		_, err := Start(NodeOptions(t, dir, 1, "127.0.0.1:1")) // no meta is called before the stores are open
 		if !errors.Is(err, recovery.ErrTooFewFiles) || !strings.Contains(err.Error(), "is 250") || !strings.Contains(err.Error(), "LimitNOFILE") {
 			t.Fatalf("the start ended with %v", err)
 		}
@@ -33,10 +34,10 @@ func TestStartWithTooFewFiles(t *testing.T) {
 		return
 	}
 	c := newCluster(t, 1)
-	c.table(1, 2, nil)
-	c.dial().put(1, 2, "a", "", "1")
-	c.stop()
-	stores, err := filepath.Glob(filepath.Join(c.dir, datadir.ReplicasDir, "*", "rdb"))
+	c.Table(1, 2, nil)
+	c.Dial().Put(1, 2, "a", "", "1")
+	c.Stop()
+	stores, err := filepath.Glob(filepath.Join(c.Dir, datadir.ReplicasDir, "*", "rdb"))
 	if err != nil || len(stores) != 2 {
 		t.Fatalf("stores %q, %v", stores, err)
 	}
@@ -46,13 +47,13 @@ func TestStartWithTooFewFiles(t *testing.T) {
 		}
 	}
 	cmd := exec.Command(os.Args[0], "-test.run=^TestStartWithTooFewFiles$")
-	cmd.Env = append(os.Environ(), "SHARD_FEW_FILES="+c.dir)
+	cmd.Env = append(os.Environ(), "SHARD_FEW_FILES="+c.Dir)
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "refused as it should be") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c.start()
-	c.served(1, 2)
-	if v, _ := c.dial().get(1, 2, "a", ""); v != "1" {
+	c.Start()
+	c.Served(1, 2)
+	if v, _ := c.Dial().Get(1, 2, "a", ""); v != "1" {
 		t.Errorf("got %q", v)
 	}
 }
@@ -65,7 +66,7 @@ func TestDroppedTablesNeedNoFiles(t *testing.T) {
 		if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 			t.Fatal(err)
 		}
-		n, err := Start(testOptions(t, dir, 1, "127.0.0.1:1"))
+		n, err := Start(NodeOptions(t, dir, 1, "127.0.0.1:1"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,35 +78,35 @@ func TestDroppedTablesNeedNoFiles(t *testing.T) {
 				t.Errorf("%v is not known", g)
 			}
 		}
-		if err := n.Stop(within(t)); err != nil {
+		if err := n.Stop(fixture.Within(t)); err != nil {
 			t.Error(err)
 		}
 		fmt.Println("started as it should")
 		return
 	}
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	c.table(2, 1, nil)
-	c.dial().put(2, 1, "a", "", "1")
+	c.Table(1, 1, nil)
+	c.Table(2, 1, nil)
+	c.Dial().Put(2, 1, "a", "", "1")
 	dropped := proto.GPID{App: 2}
-	c.meta.setStatus(2, proto.AppDropped)
-	testenv.Eventually(t, "it is closed", func() bool { return onPartition(c.node, dropped, func(p *partition) bool { return p == nil }) })
-	at, _ := c.node.disks.Find(dropped)
-	c.stop()
+	c.Meta.SetStatus(2, proto.AppDropped)
+	testenv.Eventually(t, "it is closed", func() bool { return onPartition(c.Node, dropped, func(p *partition) bool { return p == nil }) })
+	at, _ := c.Node.disks.Find(dropped)
+	c.Stop()
 	for i := range 200 { // RocksDB removes what is not its own
 		if err := os.WriteFile(filepath.Join(at.Store(), fmt.Sprintf("%06d.sst", 900_000+i)), nil, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	cmd := exec.Command(os.Args[0], "-test.run=^TestDroppedTablesNeedNoFiles$")
-	cmd.Env = append(os.Environ(), "SHARD_DROPPED="+c.dir)
+	cmd.Env = append(os.Environ(), "SHARD_DROPPED="+c.Dir)
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "started as it should") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c.meta.setStatus(2, proto.AppAvailable)
-	c.start()
-	c.served(2, 1)
-	if v, _ := c.dial().get(2, 1, "a", ""); v != "1" {
+	c.Meta.SetStatus(2, proto.AppAvailable)
+	c.Start()
+	c.Served(2, 1)
+	if v, _ := c.Dial().Get(2, 1, "a", ""); v != "1" {
 		t.Errorf("got %q", v)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 func TestCompactionsApplyTheDefaultTTLOnlyBeforeVersion7(t *testing.T) {
@@ -43,13 +44,13 @@ func TestCompactionsApplyTheDefaultTTLOnlyBeforeVersion7(t *testing.T) {
 func TestManualCompactionIsFinishedOnlyWithItsPass(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, quickStatus)
-	c.table(1, 1, nil)
-	cl := c.dial()
-	cl.put(1, 1, "old", "", "v")
-	cl.put(1, 1, "persistent", "", "v")
+	c.Table(1, 1, nil)
+	cl := c.Dial()
+	cl.Put(1, 1, "old", "", "v")
+	cl.Put(1, 1, "persistent", "", "v")
 	c.env("default_ttl", "5000")
-	g, h := partOf(1, 1, "persistent")
-	cl.call(proto.CodeRedisWrite, g, h, redisArgs("persistent", "persist", "persistent"))
+	g, h := fixture.PartOf(1, 1, "persistent")
+	cl.Call(proto.CodeRedisWrite, g, h, fixture.RedisArgs("persistent", "persist", "persistent"))
 
 	trigger := time.Now().Unix()
 	envs := map[string]string{
@@ -57,28 +58,28 @@ func TestManualCompactionIsFinishedOnlyWithItsPass(t *testing.T) {
 		"manual_compact.once.bottommost_level_compaction": "force",
 		proto.EnvBlock: proto.ClientBlock{Lease: 1}.String(), // holds back the pass
 	}
-	c.meta.setEnvs(1, envs)
+	c.Meta.SetEnvs(1, envs)
 	testenv.Eventually(t, "the store is compacted", func() bool {
-		return onPartition(c.node, only, func(p *partition) bool { return p.compact.Ended/1000 >= trigger })
+		return onPartition(c.Node, only, func(p *partition) bool { return p.compact.Ended/1000 >= trigger })
 	})
 	ttl := func(key string) int32 {
 		var r proto.TTLResponse
-		g, h := partOf(1, 1, key)
-		if err := r.DecodeResult(cl.call(proto.CodeTTL, g, h, keyArgs(key, "")).Body); err != nil {
+		g, h := fixture.PartOf(1, 1, key)
+		if err := r.DecodeResult(cl.Call(proto.CodeTTL, g, h, fixture.KeyArgs(key, "")).Body); err != nil {
 			t.Fatal(err)
 		}
 		return r.Seconds
 	}
-	load := onPartition(c.node, only, loadOf)
+	load := onPartition(c.Node, only, loadOf)
 	if load.ManualCompact != int32(proto.CompactionRunning) || load.ManualCompactEnded != 0 || ttl("old") != -1 {
 		t.Errorf("before the pass: status %d, ended at %d, TTL %d", load.ManualCompact, load.ManualCompactEnded, ttl("old"))
 	}
 
-	c.meta.setEnvs(1, map[string]string{
+	c.Meta.SetEnvs(1, map[string]string{
 		"default_ttl": "5000", "manual_compact.once.trigger_time": fmt.Sprint(trigger), "replica.deny_client_request": "reconfig*write",
 	})
 	testenv.Eventually(t, "the compaction is finished", func() bool {
-		status, ended := c.meta.compactStatus(only)
+		status, ended := compactStatus(c.Meta, only)
 		return status == proto.CompactionFinished && ended/1000 >= trigger
 	})
 	if old, persistent := ttl("old"), ttl("persistent"); old <= 0 || old > 5000 || persistent != -1 {

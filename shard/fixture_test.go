@@ -2,15 +2,17 @@ package shard
 
 import (
 	"testing"
+
+	"pegasus/shard/nodetest/fixture"
 )
 
 func newCluster(t testing.TB, shards int, change ...func(*Options)) *cluster {
 	t.Helper()
-	c := &cluster{t: t, meta: newFakeMeta(t), dir: t.TempDir()}
-	c.opts = testOptions(t, c.dir, shards, c.meta.addr())
+	c := &cluster{T: t, Meta: fixture.NewFakeMeta(t), Dir: t.TempDir()}
+	c.Opts = NodeOptions(t, c.Dir, shards, c.Meta.Addr())
 	for _, fn := range change {
-		fn(&c.opts)
+		fn(&c.Opts)
 	}
-	c.start()
+	c.Start()
 	return c
 }

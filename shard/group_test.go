@@ -17,12 +17,13 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // group is several nodes in one process, each with its own loops, disks and sockets, and one meta.
 type group struct {
 	t     testing.TB
-	meta  *fakeMeta
+	meta  *fixture.FakeMeta
 	nodes []*groupNode
 }
 
@@ -50,15 +51,15 @@ func noFailover(o *Options) { o.Timing.Grace = time.Hour }
 // eight, chosen by name and seed, and with PEGASUS_PLAIN=1, they run in plain mode.
 func newGroup(t testing.TB, shards []int, change ...func(*Options)) *group {
 	t.Helper()
-	g := &group{t: t, meta: newFakeMeta(t)}
-	g.meta.group = newGroupMeta()
+	g := &group{t: t, meta: fixture.NewFakeMeta(t)}
+	g.meta.Group = fixture.NewGroupMeta()
 	plain := (uint64(crc32.ChecksumIEEE([]byte(t.Name())))+testenv.Seed(t))%8 == 0 || os.Getenv("PEGASUS_PLAIN") == "1"
 	if plain {
 		t.Log("in plain mode")
 	}
 	for _, n := range shards {
 		m := &groupNode{group: g, dir: t.TempDir()}
-		m.opts = testOptions(t, m.dir, n, g.meta.addr())
+		m.opts = NodeOptions(t, m.dir, n, g.meta.Addr())
 		m.opts.Timing = quickTiming()
 		if plain {
 			m.opts.Plain = PlainAll
@@ -86,10 +87,10 @@ func (m *groupNode) start() {
 		m.group.t.Fatal(err)
 	}
 	m.node, m.id = n, n.ID()
-	m.group.meta.with(func() { delete(m.group.meta.group.away, m.id) })
+	m.group.meta.With(func() { delete(m.group.meta.Group.Away, m.id) })
 	testenv.Eventually(m.group.t, "the node is known", func() bool {
-		return get(m.group.meta, func() bool {
-			p, ok := m.group.meta.group.nodes[m.id]
+		return fixture.Get(m.group.meta, func() bool {
+			p, ok := m.group.meta.Group.Nodes[m.id]
 			return ok && p.Transfer == n.transferAddress
 		})
 	})
@@ -98,8 +99,8 @@ func (m *groupNode) start() {
 func (m *groupNode) stop() {
 	if n := m.node; n != nil {
 		m.node = nil
-		m.group.meta.with(func() { m.group.meta.group.away[m.id] = true })
-		if err := n.Stop(within(m.group.t)); err != nil {
+		m.group.meta.With(func() { m.group.meta.Group.Away[m.id] = true })
+		if err := n.Stop(fixture.Within(m.group.t)); err != nil {
 			m.group.t.Errorf("stop: %v", err)
 		}
 	}
@@ -108,7 +109,7 @@ func (m *groupNode) stop() {
 // restart starts a stopped node on other ports, with any number of shards.
 func (m *groupNode) restart(shards int) {
 	m.group.t.Helper()
-	fresh := testOptions(m.group.t, m.dir, shards, m.group.meta.addr())
+	fresh := NodeOptions(m.group.t, m.dir, shards, m.group.meta.Addr())
 	m.opts.Listen, m.opts.ShardPort, m.opts.Shards = fresh.Listen, fresh.ShardPort, fresh.Shards
 	m.start()
 }
@@ -137,14 +138,14 @@ func (g *group) of(id proto.NodeID) *groupNode {
 	return nil
 }
 
-func (g *group) primary(p proto.GPID) *groupNode { return g.of(g.meta.config(p).Primary) }
+func (g *group) primary(p proto.GPID) *groupNode { return g.of(g.meta.Config(p).Primary) }
 
 // secondary returns the node of the first secondary, and waits for one after a failover.
 func (g *group) secondary(p proto.GPID) *groupNode {
 	g.t.Helper()
 	var all []proto.NodeID
 	testenv.Eventually(g.t, fmt.Sprint(p, " has a secondary"), func() bool {
-		all = g.meta.config(p).Secondaries
+		all = g.meta.Config(p).Secondaries
 		return len(all) > 0
 	})
 	return g.of(all[0])
@@ -158,7 +159,7 @@ func (g *group) full(app, partitions int32, members int) {
 		p := proto.GPID{App: app, Part: i}
 		defer g.explain(p)
 		testenv.Eventually(g.t, fmt.Sprintf("%v has %d members and serves", p, members), func() bool {
-			c := g.meta.config(p)
+			c := g.meta.Config(p)
 			if 1+len(c.Secondaries) != members {
 				return false
 			}
@@ -179,7 +180,7 @@ func (g *group) explain(p proto.GPID) {
 	if !g.t.Failed() {
 		return
 	}
-	g.t.Logf("%v: %+v, restored %+v", p, g.meta.config(p), get(g.meta, func() proto.RestoreState { return g.meta.restores[p] }))
+	g.t.Logf("%v: %+v, restored %+v", p, g.meta.Config(p), fixture.Get(g.meta, func() proto.RestoreState { return g.meta.Restores[p] }))
 	for i, m := range g.nodes {
 		if m.node != nil {
 			g.t.Logf("node %d: %s", i, onPartition(m.node, p, describe))
@@ -201,18 +202,18 @@ func describe(p *partition) string {
 // groupClient finds primaries and asks again, as clients do.
 type groupClient struct {
 	g     *group
-	conns map[string]*testClient
+	conns map[string]*fixture.Client
 }
 
 func (g *group) client() *groupClient {
-	c := &groupClient{g: g, conns: map[string]*testClient{}}
+	c := &groupClient{g: g, conns: map[string]*fixture.Client{}}
 	g.t.Cleanup(c.close)
 	return c
 }
 
 func (c *groupClient) close() {
 	for _, conn := range c.conns {
-		conn.conn.Close()
+		conn.Conn.Close()
 	}
 }
 
@@ -221,28 +222,28 @@ func (c *groupClient) once(addr string, code proto.Code, p proto.GPID, hash uint
 	conn := c.conns[addr]
 	if conn == nil {
 		var err error
-		if conn, err = tryDial(addr); err != nil {
+		if conn, err = fixture.TryDial(addr); err != nil {
 			return proto.Reply{}, err
 		}
 		c.conns[addr] = conn
 	}
-	conn.conn.SetDeadline(time.Now().Add(patience))
-	conn.out = conn.out[:0]
-	ballot := c.g.meta.config(p).Ballot
-	seq := conn.add(code, p, hash, args)
-	_, err := conn.conn.Write(conn.out)
+	conn.Conn.SetDeadline(time.Now().Add(patience))
+	conn.Out = conn.Out[:0]
+	ballot := c.g.meta.Config(p).Ballot
+	seq := conn.Add(code, p, hash, args)
+	_, err := conn.Conn.Write(conn.Out)
 	if err == nil {
-		err = conn.awaitReply(func() bool { return c.g.meta.config(p).Ballot == ballot })
+		err = awaitReply(conn, func() bool { return c.g.meta.Config(p).Ballot == ballot })
 	}
 	var r proto.Reply
 	if err == nil {
-		r, err = conn.read()
+		r, err = conn.Read()
 	}
 	if err == nil && r.Seq != seq {
 		err = fmt.Errorf("reply to %d, want %d", r.Seq, seq)
 	}
 	if err != nil {
-		conn.conn.Close()
+		conn.Conn.Close()
 		delete(c.conns, addr)
 	}
 	return r, err
@@ -250,11 +251,11 @@ func (c *groupClient) once(addr string, code proto.Code, p proto.GPID, hash uint
 
 // awaitReply waits for the first byte of a reply. It gives up early only when the request is no
 // longer current: a write that is repeated because its server is merely slow is applied twice.
-func (c *testClient) awaitReply(current func() bool) error {
+func awaitReply(c *fixture.Client, current func() bool) error {
 	for end := time.Now().Add(patience / 2); ; {
-		c.conn.SetReadDeadline(time.Now().Add(2 * time.Second))
-		if _, err := c.in.Peek(1); !os.IsTimeout(err) || !current() || time.Now().After(end) {
-			c.conn.SetReadDeadline(time.Now().Add(patience))
+		c.Conn.SetReadDeadline(time.Now().Add(2 * time.Second))
+		if _, err := c.In.Peek(1); !os.IsTimeout(err) || !current() || time.Now().After(end) {
+			c.Conn.SetReadDeadline(time.Now().Add(patience))
 			return err
 		}
 	}
@@ -264,9 +265,9 @@ func (c *testClient) awaitReply(current func() bool) error {
 func (c *groupClient) ask(code proto.Code, p proto.GPID, hash uint64, args func([]byte) []byte) (proto.Reply, error) {
 	err := error(nil)
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		config := c.g.meta.config(p)
-		addr := get(c.g.meta, func() string {
-			a := c.g.meta.group.nodes[config.Primary].Address
+		config := c.g.meta.Config(p)
+		addr := fixture.Get(c.g.meta, func() string {
+			a := c.g.meta.Group.Nodes[config.Primary].Address
 			return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
 		})
 		var r proto.Reply
@@ -281,8 +282,8 @@ func (c *groupClient) ask(code proto.Code, p proto.GPID, hash uint64, args func(
 }
 
 func (c *groupClient) put(app, partitions int32, key, value string) error {
-	p, h := partOf(app, partitions, key)
-	r, err := c.ask(proto.CodePut, p, h, putArgs(key, "s", value))
+	p, h := fixture.PartOf(app, partitions, key)
+	r, err := c.ask(proto.CodePut, p, h, fixture.PutArgs(key, "s", value))
 	if err != nil {
 		return err
 	}
@@ -294,8 +295,8 @@ func (c *groupClient) put(app, partitions int32, key, value string) error {
 }
 
 func (c *groupClient) get(app, partitions int32, key string) (string, error) {
-	p, h := partOf(app, partitions, key)
-	r, err := c.ask(proto.CodeGet, p, h, keyArgs(key, "s"))
+	p, h := fixture.PartOf(app, partitions, key)
+	r, err := c.ask(proto.CodeGet, p, h, fixture.KeyArgs(key, "s"))
 	if err != nil {
 		return "", err
 	}
@@ -394,7 +395,7 @@ func (g *group) same(app, partitions int32) {
 		p := proto.GPID{App: app, Part: i}
 		var contents []map[string]string
 		testenv.Eventually(g.t, "all members are at one decree", func() bool {
-			c := g.meta.config(p)
+			c := g.meta.Config(p)
 			contents = contents[:0]
 			var decrees []proto.Decree
 			for _, id := range append([]proto.NodeID{c.Primary}, c.Secondaries...) {

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/request/apply"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // hotMember is a member of a group of three, driven by hand: what it sends leads nowhere, what the
@@ -37,7 +38,7 @@ func newHotMember(t testing.TB, primary bool, frames int) *hotMember {
 	}
 	for i := range frames {
 		frame, mark := proto.AppendRequest(nil, proto.CodePut, g, int32(i), noTimeout, 0)
-		h.frames = append(h.frames, proto.FinishRequest(putArgs("h", "k", "some value")(frame), mark))
+		h.frames = append(h.frames, proto.FinishRequest(fixture.PutArgs("h", "k", "some value")(frame), mark))
 	}
 	h.repeats = true
 	h.p = newPartition(h.sh, g, datadir.Replica{})
@@ -120,7 +121,7 @@ func (h *hotMember) prepare(n int) {
 }
 
 func TestReplicationAllocatesNothing(t *testing.T) {
-	if raceEnabled {
+	if fixture.RaceEnabled {
 		t.Skip("the race detector allocates")
 	}
 	for _, primary := range []bool{true, false} {

@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 var part0 = proto.GPID{App: 1}
@@ -23,7 +24,7 @@ var part0 = proto.GPID{App: 1}
 func TestGroupFillsUnderLoad(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 2, 3})
-	g.meta.groupTable(1, 4, 3)
+	g.meta.GroupTable(1, 4, 3)
 	l := g.load(1, 4, 4)
 	g.full(1, 4, 3)
 	l.more(g, 200)
@@ -33,7 +34,7 @@ func TestGroupFillsUnderLoad(t *testing.T) {
 func TestGroupOutlivesEveryStop(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2, 2, 2})
-	g.meta.groupTable(1, 2, 3)
+	g.meta.GroupTable(1, 2, 3)
 	g.full(1, 2, 3)
 	l := g.load(1, 2, 3)
 	for i, m := range g.nodes {
@@ -51,7 +52,7 @@ func TestGroupOutlivesEveryStop(t *testing.T) {
 func TestSleepingPrimaryServesNothingStale(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 2, 1})
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	c := g.client()
 	for round := range 3 {
@@ -60,25 +61,25 @@ func TestSleepingPrimaryServesNothingStale(t *testing.T) {
 			t.Fatal(err)
 		}
 		old := g.primary(part0)
-		waiting := dialNode(t, old.opts.Listen)
-		waiting.call(proto.CodeGet, part0, 0, keyArgs("k", "s")) // the connection is accepted, whatever the answer
+		waiting := fixture.DialNode(t, old.opts.Listen)
+		waiting.Call(proto.CodeGet, part0, 0, fixture.KeyArgs("k", "s")) // the connection is accepted, whatever the answer
 		thaw := old.freeze()
 		defer thaw()
 		for range 50 {
-			waiting.add(proto.CodeGet, part0, 0, keyArgs("k", "s"))
+			waiting.Add(proto.CodeGet, part0, 0, fixture.KeyArgs("k", "s"))
 		}
-		waiting.flush()
-		testenv.Eventually(t, "another one is primary", func() bool { return g.meta.config(part0).Primary != old.id })
+		waiting.Flush()
+		testenv.Eventually(t, "another one is primary", func() bool { return g.meta.Config(part0).Primary != old.id })
 		if err := c.put(1, 1, "k", after); err != nil {
 			t.Fatal(err)
 		}
 		thaw()
 		for range 50 {
-			r := waiting.recv()
+			r := waiting.Recv()
 			if r.Code() != proto.ErrOK {
 				continue
 			}
-			if v, _ := waiting.value(r); v != after {
+			if v, _ := waiting.Value(r); v != after {
 				t.Fatalf("the former primary says %q, %q was acknowledged", v, after)
 			}
 		}
@@ -91,14 +92,14 @@ func TestSleepingPrimaryServesNothingStale(t *testing.T) {
 func TestSleepingSecondaryComesBack(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1})
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	l := g.load(1, 1, 2)
 	for range 2 {
 		m := g.secondary(part0)
 		thaw := m.freeze()
 		defer thaw()
-		testenv.Eventually(t, "the sleeper is removed", func() bool { c := g.meta.config(part0); return !holds(&c, m.id) })
+		testenv.Eventually(t, "the sleeper is removed", func() bool { c := g.meta.Config(part0); return !holds(&c, m.id) })
 		l.more(g, 50)
 		thaw()
 		g.full(1, 1, 3)
@@ -120,28 +121,28 @@ func stopTogether(nodes ...*groupNode) {
 		}
 	}
 	testenv.Eventually(g.t, "meta has taken the last words of those that were stopped", func() bool {
-		return get(g.meta, func() bool { return len(g.meta.conns) <= running })
+		return fixture.Get(g.meta, func() bool { return len(g.meta.Conns) <= running })
 	})
 }
 
 func TestPrimaryThatRestartsTakesANewBallot(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	c := g.client()
 	if err := c.put(1, 1, "k", "v"); err != nil {
 		t.Fatal(err)
 	}
 	for together := false; !together; {
-		first, second, before := g.primary(part0), g.secondary(part0), g.meta.config(part0)
+		first, second, before := g.primary(part0), g.secondary(part0), g.meta.Config(part0)
 		stopTogether(first, second)
 		// On a busy machine one may be gone for so long that the other has moved the ballot.
-		together = g.meta.config(part0).Ballot == before.Ballot
+		together = g.meta.Config(part0).Ballot == before.Ballot
 		first.restart(1)
 		second.restart(1)
 		g.full(1, 1, 2)
-		if after := g.meta.config(part0); after.Ballot <= before.Ballot {
+		if after := g.meta.Config(part0); after.Ballot <= before.Ballot {
 			t.Errorf("ballot %d, and %d after the restart", before.Ballot, after.Ballot)
 		}
 	}
@@ -154,7 +155,7 @@ func TestPrimaryThatRestartsTakesANewBallot(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2, 1, 3}, noFailover)
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	l := g.load(1, 1, 3)
 	for range 3 {
@@ -168,7 +169,7 @@ func TestHandOver(t *testing.T) {
 func TestTooFewMembers(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1})
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	c := g.client()
 	if err := c.put(1, 1, "k", "v"); err != nil {
@@ -184,7 +185,7 @@ func TestTooFewMembers(t *testing.T) {
 	if v, err := c.get(1, 1, "k"); err != nil || v != "v" {
 		t.Errorf("read alone: %q, %v", v, err)
 	}
-	r, err := c.once(p.opts.Listen, proto.CodePut, part0, 0, putArgs("k", "s", "w"))
+	r, err := c.once(p.opts.Listen, proto.CodePut, part0, 0, fixture.PutArgs("k", "s", "w"))
 	if err != nil || r.Code() != proto.ErrNotEnoughMember {
 		t.Errorf("write alone: %s, %v", r.Err, err)
 	}
@@ -217,7 +218,7 @@ func (g *group) add(shards int) *groupNode {
 	g.t.Helper()
 	m := &groupNode{group: g, dir: g.t.TempDir()}
 	m.opts = g.nodes[0].opts
-	fresh := testOptions(g.t, m.dir, shards, g.meta.addr())
+	fresh := NodeOptions(g.t, m.dir, shards, g.meta.Addr())
 	m.opts.Listen, m.opts.ShardPort, m.opts.Shards, m.opts.DataDirs = fresh.Listen, fresh.ShardPort, shards, fresh.DataDirs
 	g.nodes = append(g.nodes, m)
 	m.start()
@@ -228,7 +229,7 @@ func (g *group) add(shards int) *groupNode {
 func TestLearnsFromTheLog(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2}, noFailover)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 1)
 	c := g.client()
 	for i := range 500 {
@@ -281,8 +282,8 @@ func (g *group) outgrow(bytes int) {
 func TestLearnsFromACheckpoint(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2}, smallLog)
-	g.meta.groupTable(1, 1, 3)
-	g.meta.with(func() { g.meta.group.settings[1] = proto.TableSettings{AppID: 1, MinReplicas: 1} })
+	g.meta.GroupTable(1, 1, 3)
+	g.meta.With(func() { g.meta.Group.Settings[1] = proto.TableSettings{AppID: 1, MinReplicas: 1} })
 	g.full(1, 1, 1)
 	g.outgrow(2 << 20)
 	learner := g.add(1)
@@ -331,14 +332,14 @@ func (m *groupNode) nothingLeft() {
 func TestFailedReplicasLearnAgain(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2, 2, 2}, noFailover)
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	l := g.load(1, 1, 2)
 	for _, who := range []func(proto.GPID) *groupNode{g.secondary, g.primary} {
 		m := who(part0)
 		l.more(g, 20)
 		onPartition(m.node, part0, func(p *partition) any { p.quarantine("a test"); return nil })
-		testenv.Eventually(t, "it is not primary", func() bool { return g.meta.config(part0).Primary != m.id })
+		testenv.Eventually(t, "it is not primary", func() bool { return g.meta.Config(part0).Primary != m.id })
 		testenv.Eventually(t, "it is well", func() bool {
 			return onPartition(m.node, part0, func(p *partition) bool { return p != nil && p.life.Open() })
 		})
@@ -359,7 +360,7 @@ func TestFailedReplicasLearnAgain(t *testing.T) {
 func TestFailedReplicaWaitsForANewBallot(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1}, patientTiming)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	from := g.primary(part0).id
 	if err := onPartition(g.secondary(part0).node, part0, func(p *partition) error {
@@ -385,7 +386,7 @@ func TestFailedReplicaWaitsForANewBallot(t *testing.T) {
 func TestLostDataLearnsAgain(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	c := g.client()
 	for i, who := range []func(proto.GPID) *groupNode{g.secondary, g.primary} {
@@ -402,7 +403,7 @@ func TestLostDataLearnsAgain(t *testing.T) {
 			stopTogether(other, lost)
 			// On a busy machine one may be gone for so long that the other has removed it, and is
 			// the only member then.
-			if stopped = len(g.meta.config(part0).Secondaries) == 1; !stopped {
+			if stopped = len(g.meta.Config(part0).Secondaries) == 1; !stopped {
 				lost.restart(1)
 				other.restart(1)
 				g.full(1, 1, 2)
@@ -427,7 +428,7 @@ func TestLostDataLearnsAgain(t *testing.T) {
 func TestBackupReads(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	for _, m := range g.nodes {
 		for _, backup := range []bool{false, true} {
@@ -452,7 +453,7 @@ func learningSlowly(t *testing.T, offered bool) (g *group, learner *groupNode) {
 			o.TransferRate = slowCopies
 		}
 	})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 1)
 	g.outgrow(4 << 20)
 	g.nodes[0].opts.TransferRate = slowCopies // the learner's
@@ -478,7 +479,7 @@ func stopWhileLearning(t *testing.T, offered bool) {
 	for _, m := range []*groupNode{learner, g.nodes[0]} {
 		n := m.node
 		m.node = nil
-		if err := n.Stop(within(t)); err != nil {
+		if err := n.Stop(fixture.Within(t)); err != nil {
 			t.Errorf("stop: %v", err)
 		}
 	}
@@ -487,13 +488,13 @@ func stopWhileLearning(t *testing.T, offered bool) {
 func TestDropWhileLearning(t *testing.T) {
 	t.Parallel()
 	g, learner := learningSlowly(t, true)
-	g.meta.setStatus(1, proto.AppDropped)
+	g.meta.SetStatus(1, proto.AppDropped)
 	for _, m := range []*groupNode{learner, g.nodes[0]} {
 		testenv.Eventually(t, "the replica is closed", func() bool {
 			return onPartition(m.node, part0, func(p *partition) bool { return p == nil })
 		})
 	}
-	g.meta.setStatus(1, proto.AppAvailable)
+	g.meta.SetStatus(1, proto.AppAvailable)
 	g.full(1, 1, 1)
 }
 
@@ -501,11 +502,11 @@ func TestDropWhileLearning(t *testing.T) {
 func TestStopsTogetherUnderLoad(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1}, noFailover)
-	g.meta.groupTable(1, 4, 3)
+	g.meta.GroupTable(1, 4, 3)
 	g.full(1, 4, 3)
-	cl := dialNode(t, g.primary(part0).opts.Listen)
+	cl := fixture.DialNode(t, g.primary(part0).opts.Listen)
 	for i := range 200 {
-		cl.add(proto.CodePut, part0, 0, putArgs(fmt.Sprint(i), "s", "v"))
+		cl.Add(proto.CodePut, part0, 0, fixture.PutArgs(fmt.Sprint(i), "s", "v"))
 	}
 	var thaws []func()
 	for _, m := range g.nodes {
@@ -513,7 +514,7 @@ func TestStopsTogetherUnderLoad(t *testing.T) {
 			thaws = append(thaws, m.freeze())
 		}
 	}
-	cl.flush()
+	cl.Flush()
 	testenv.Eventually(t, "writes are in flight", func() bool {
 		return onPartition(g.primary(part0).node, part0, func(p *partition) bool { return p.writes.Len() > 0 })
 	})
@@ -527,7 +528,7 @@ func TestStopsTogetherUnderLoad(t *testing.T) {
 func TestFullLogOfASecondary(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1}, noFailover, smallLog)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	m := g.secondary(part0)
 	// Another partition of the same shard fills what may be pending, behind a write that is held back in the lane.

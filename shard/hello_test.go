@@ -6,6 +6,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // What a node remembers of its tables is what metas that lost everything start from: the newest description, also after a
@@ -13,25 +14,25 @@ import (
 func TestHelloDescribesTables(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(o *Options) { o.Zone = "rack7" })
-	c.table(1, 4, nil)
-	c.table(2, 1, map[string]string{"business.info": "x"})
+	c.Table(1, 4, nil)
+	c.Table(2, 1, map[string]string{"business.info": "x"})
 	envs := map[string]string{"default_ttl": "77", "business.info": "y"}
 	idempotent := true
-	c.meta.with(func() {
-		app := c.meta.apps[1]
+	c.Meta.With(func() {
+		app := c.Meta.Apps[1]
 		app.AppName, app.CreateSecond, app.InitPartitionCount, app.AtomicIdempotent = "renamed", 12345, 2, &idempotent
-		c.meta.apps[1] = app
+		c.Meta.Apps[1] = app
 	})
-	c.meta.setEnvs(1, envs)
+	c.Meta.SetEnvs(1, envs)
 	for i := range int32(4) {
 		g := proto.GPID{App: 1, Part: i}
 		testenv.Eventually(t, g.String()+" has recorded the change", func() bool {
-			return onPartition(c.node, g, func(p *partition) bool { return p.assigned.recorded.AppName == "renamed" })
+			return onPartition(c.Node, g, func(p *partition) bool { return p.assigned.recorded.AppName == "renamed" })
 		})
 	}
-	c.meta.with(func() { c.meta.apps, c.meta.parts = map[int32]proto.AppInfo{}, map[proto.GPID]proto.PartitionConfig{} })
-	c.restart(2)
-	hello := get(c.meta, func() proto.NodeHello { return c.meta.hello })
+	c.Meta.With(func() { c.Meta.Apps, c.Meta.Parts = map[int32]proto.AppInfo{}, map[proto.GPID]proto.PartitionConfig{} })
+	c.Restart(2)
+	hello := fixture.Get(c.Meta, func() proto.NodeHello { return c.Meta.Hello })
 	if hello.Zone != "rack7" || len(hello.Apps) != 2 || len(hello.Replicas) != 5 {
 		t.Fatalf("hello: zone %q, %d tables, %d replicas", hello.Zone, len(hello.Apps), len(hello.Replicas))
 	}
@@ -50,20 +51,20 @@ func TestHelloDescribesTables(t *testing.T) {
 func TestLinkAsksAgain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.meta.with(func() { c.meta.holdAcks = true })
-	c.meta.table(1, 3, nil)
+	c.Meta.With(func() { c.Meta.HoldAcks = true })
+	c.Meta.Table(1, 3, nil)
 	testenv.Eventually(t, "the node has asked", func() bool {
 		n := 0
-		onShard(c.node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
+		onShard(c.Node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
 		return n == 3
 	})
-	c.meta.with(func() { c.meta.holdAcks = false })
-	c.meta.hangUp()
-	c.served(1, 3)
+	c.Meta.With(func() { c.Meta.HoldAcks = false })
+	c.Meta.HangUp()
+	c.Served(1, 3)
 	testenv.Eventually(t, "nothing is open", func() bool {
 		n := 1
-		onShard(c.node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
+		onShard(c.Node, 0, func(sh *Shard) { n = sh.node.link.Asking() })
 		return n == 0
 	})
-	c.quiet()
+	c.Quiet()
 }

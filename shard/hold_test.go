@@ -6,6 +6,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // While a log write is under way the writes of several turns become one mutation.
@@ -16,7 +17,7 @@ func TestWritesShareAMutationWhileTheLogWrites(t *testing.T) {
 	p := s.open(g, mem.New(mem.Options{}))
 	var seqs []int32
 	put := func(key string) {
-		s.turn(func() { seqs = append(seqs, s.request(proto.CodePut, g, putArgs(key, "", "v"))) })
+		s.turn(func() { seqs = append(seqs, s.request(proto.CodePut, g, fixture.PutArgs(key, "", "v"))) })
 	}
 	for quick := false; !quick; { // where writes of the log take long nothing is held
 		put("before")

@@ -5,12 +5,13 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // What is counted in a replica comes out of the snapshot that ends a period, once.
 func TestHotKeysOfAPeriod(t *testing.T) {
 	t.Parallel()
-	h := newHot(t, proto.CodeGet, keyArgs("hash", "k"), 16)
+	h := newHot(t, proto.CodeGet, fixture.KeyArgs("hash", "k"), 16)
 	g := proto.GPID{App: 1}
 	back := make(chan *monitor.Snapshot, 1)
 	s := monitor.NewSnapshot(0, back)

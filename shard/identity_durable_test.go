@@ -10,16 +10,17 @@ import (
 	"pegasus/consensus"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // restartUnassigned leaves partition 1.0 as a release without UUIDs has stored it, open and
 // inactive. It returns a configuration that makes the replica a secondary, since a restarted
 // primary would need an answer from meta.
 func restartUnassigned(c *cluster) proto.PartitionConfig {
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	g := proto.GPID{App: 1}
-	config := get(c.meta, func() proto.PartitionConfig { c.meta.silent = true; return c.meta.parts[g] })
-	c.restart(1)
+	config := fixture.Get(c.Meta, func() proto.PartitionConfig { c.Meta.Silent = true; return c.Meta.Parts[g] })
+	c.Restart(1)
 	config.Primary, config.Secondaries = proto.NodeID{5}, []proto.NodeID{config.Primary}
 	return config
 }
@@ -34,7 +35,7 @@ func TestRoleWaitsForTheTableUUID(t *testing.T) {
 			c, uuid := newCluster(t, 1), proto.TableUUID{7}
 			config := restartUnassigned(c)
 			config.Ballot += newBallots
-			onShard(c.node, 0, func(sh *Shard) {
+			onShard(c.Node, 0, func(sh *Shard) {
 				a := assignment{partitions: []proto.PartitionConfig{config}}
 				if newBallots > 0 {
 					a.deliver(sh)
@@ -43,7 +44,7 @@ func TestRoleWaitsForTheTableUUID(t *testing.T) {
 				a.deliver(sh)
 			})
 			testenv.Eventually(t, "the replica to be a secondary", func() bool {
-				return onPartition(c.node, config.GPID, func(p *partition) bool {
+				return onPartition(c.Node, config.GPID, func(p *partition) bool {
 					if p.replica.Role() != consensus.Secondary {
 						return false
 					}
@@ -66,16 +67,16 @@ func TestRoleWaitsForTheClusterUUID(t *testing.T) {
 			c, uuid := newCluster(t, 1), proto.ClusterUUID{7}
 			config := restartUnassigned(c)
 			config.Ballot += newBallots
-			file := filepath.Join(c.dir, "node.json")
+			file := filepath.Join(c.Dir, "node.json")
 			obstacle := file + ".tmp"
 			if err := os.MkdirAll(filepath.Join(obstacle, "child"), 0o755); err != nil {
 				t.Fatal(err)
 			}
-			onShard(c.node, 0, func(*Shard) {
-				(&metaServer{c.node}).Assign(&proto.Assignments{Cluster: uuid, Partitions: []proto.PartitionConfig{config}}, false)
+			onShard(c.Node, 0, func(*Shard) {
+				(&metaServer{c.Node}).Assign(&proto.Assignments{Cluster: uuid, Partitions: []proto.PartitionConfig{config}}, false)
 			})
 			testenv.Eventually(t, "a write to fail", func() bool {
-				return onPartition(c.node, config.GPID, func(p *partition) bool {
+				return onPartition(c.Node, config.GPID, func(p *partition) bool {
 					if !p.life.Open() || p.replica.Role() != consensus.Inactive {
 						t.Errorf("the replica is %v without a stored cluster UUID", p.status())
 						return true
@@ -109,8 +110,8 @@ func TestTableUUIDIsWrittenOnce(t *testing.T) {
 			c := newCluster(t, 1)
 			config := restartUnassigned(c)
 			config.Ballot += tc.newBallots
-			release := occupy(t, c.node.recording, recordingWorkers)
-			onShard(c.node, 0, func(sh *Shard) {
+			release := occupy(t, c.Node.recording, recordingWorkers)
+			onShard(c.Node, 0, func(sh *Shard) {
 				p := sh.partitions[config.GPID]
 				if tc.closing {
 					p.close()
@@ -119,7 +120,7 @@ func TestTableUUIDIsWrittenOnce(t *testing.T) {
 				a.settings = []proto.TableSettings{{AppID: 1, Table: proto.TableUUID{7}}}
 				a.deliver(sh)
 				p.assigned.adopt()
-				if n := c.node.recording.Stats().Depth; n != tc.writes {
+				if n := c.Node.recording.Stats().Depth; n != tc.writes {
 					t.Errorf("%d writes of the record, want %d", n, tc.writes)
 					return
 				}

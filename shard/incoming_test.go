@@ -13,6 +13,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // order is what the writes of a test are ordered by: those of long ago, then the local ones, each
@@ -42,9 +43,9 @@ func (o *order) incoming(now time.Time, at int, v string, keys ...string) modelO
 	for _, k := range keys {
 		e := proto.DuplicateEntry{Timestamp: stamp, ClusterID: 7}
 		if v == "" {
-			e.Code, e.Args = proto.CodeRemove, proto.AppendBlobArg(nil, rawKey("h", k))
+			e.Code, e.Args = proto.CodeRemove, proto.AppendBlobArg(nil, fixture.RawKey("h", k))
 		} else {
-			e.Code, e.Args = proto.CodePut, putArgs("h", k, v)(nil)
+			e.Code, e.Args = proto.CodePut, fixture.PutArgs("h", k, v)(nil)
 		}
 		m.Entries.AddDuplicateEntry(&e)
 	}
@@ -71,7 +72,7 @@ func (o *order) incoming(now time.Time, at int, v string, keys ...string) modelO
 func TestNewestWriteWins(t *testing.T) {
 	t.Parallel()
 	rounds := 150
-	if testing.Short() || raceEnabled {
+	if testing.Short() || fixture.RaceEnabled {
 		rounds = 30
 	}
 	s := newSolo(t, disk.NewMem(1), "/log", func(o *Options) { o.Limits.MaxMutation = 600 })
@@ -130,15 +131,15 @@ func TestIncomingRecorded(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := newCluster(t, 2)
-	c.table(1, 2, nil)
-	cl := c.dial()
+	c.Table(1, 2, nil)
+	cl := c.Dial()
 	for range 2 { // repeats are what a sender is expected to do
 		for _, r := range recorded.Requests {
 			args, err := hex.DecodeString(r.Body)
 			if err != nil {
 				t.Fatal(err)
 			}
-			reply := cl.call(proto.CodeDuplicate, proto.GPID{App: 1, Part: r.Partition}, 0, func(b []byte) []byte { return append(b, args...) })
+			reply := cl.Call(proto.CodeDuplicate, proto.GPID{App: 1, Part: r.Partition}, 0, func(b []byte) []byte { return append(b, args...) })
 			if got := hex.EncodeToString(reply.Body); reply.Code() != proto.ErrOK || got != recorded.Answer {
 				t.Fatalf("answered %v %s, want %s", reply.Code(), got, recorded.Answer)
 			}
@@ -146,7 +147,7 @@ func TestIncomingRecorded(t *testing.T) {
 	}
 	there := map[string]string{}
 	for part := range int32(2) {
-		onPartition(c.node, proto.GPID{App: 1, Part: part}, func(p *partition) any {
+		onPartition(c.Node, proto.GPID{App: 1, Part: part}, func(p *partition) any {
 			p.settle()
 			it, err := p.settled().NewIterator(engine.IterOptions{Tier: engine.TierAll})
 			if err != nil {
@@ -181,17 +182,17 @@ func TestIncomingRecorded(t *testing.T) {
 func TestIncomingRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 2, nil)
-	cl := c.dial()
-	g, h := partOf(1, 2, "k")
+	c.Table(1, 2, nil)
+	cl := c.Dial()
+	g, h := fixture.PartOf(1, 2, "k")
 	entry := func(change func(*proto.DuplicateEntry)) func([]byte) []byte {
-		e := proto.DuplicateEntry{Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: putArgs("k", "", "v")(nil)}
+		e := proto.DuplicateEntry{Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: fixture.PutArgs("k", "", "v")(nil)}
 		change(&e)
 		var m proto.DuplicateRequest
 		m.Entries.AddDuplicateEntry(&e)
 		return m.AppendArgs
 	}
-	onPartition(c.node, g, func(p *partition) any { p.env.ClusterID = 3; return nil })
+	onPartition(c.Node, g, func(p *partition) any { p.env.ClusterID = 3; return nil })
 	for _, tc := range []struct {
 		name string
 		args func([]byte) []byte
@@ -200,10 +201,10 @@ func TestIncomingRefused(t *testing.T) {
 		{"a plain one", entry(func(*proto.DuplicateEntry) {}), proto.ErrOK},
 		{"of a cluster with this one's ID", entry(func(e *proto.DuplicateEntry) { e.ClusterID = 3 }), proto.ErrOperationDisabled},
 		{"of another kind", entry(func(e *proto.DuplicateEntry) { e.Code = proto.CodeIncr }), proto.ErrOperationDisabled},
-		{"without a key", entry(func(e *proto.DuplicateEntry) { e.Args = putArgs("", "", "v")(nil)[:9] }), proto.ErrOperationDisabled},
+		{"without a key", entry(func(e *proto.DuplicateEntry) { e.Args = fixture.PutArgs("", "", "v")(nil)[:9] }), proto.ErrOperationDisabled},
 		{"from tomorrow", entry(func(e *proto.DuplicateEntry) { e.Timestamp = time.Now().Add(24 * time.Hour).UnixMicro() }), proto.ErrBusy},
 	} {
-		if r := cl.call(proto.CodeDuplicate, g, h, tc.args); r.Code() != tc.want {
+		if r := cl.Call(proto.CodeDuplicate, g, h, tc.args); r.Code() != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, r.Code(), tc.want)
 		}
 	}
@@ -218,18 +219,18 @@ func TestWritesFollowIncomingAfterARestart(t *testing.T) {
 		g, store := proto.GPID{App: 1}, mem.New(mem.Options{})
 		there := time.Now().Add(maxAhead - time.Second).UnixMicro()
 		var b engine.BatchBuilder
-		b.Put(rawKey("h", "s"), 0, engine.Timetag(there, 7, false), []byte("theirs"))
+		b.Put(fixture.RawKey("h", "s"), 0, engine.Timetag(there, 7, false), []byte("theirs"))
 		if err := store.Apply(1, b.Bytes()); err != nil {
 			t.Fatal(err)
 		}
 		s.do(func() { s.sh.tables[g.App] = proto.TableSettings{AppID: g.App, Shared: shared, ClusterID: 1} })
 		p := s.open(g, store)
-		s.turn(func() { s.request(proto.CodePut, g, putArgs("h", "s", "ours")) })
+		s.turn(func() { s.request(proto.CodePut, g, fixture.PutArgs("h", "s", "ours")) })
 		s.sync()
 		var get engine.GetBatch
 		s.do(func() {
 			p.settle()
-			get.Add(rawKey("h", "s"))
+			get.Add(fixture.RawKey("h", "s"))
 			store.MultiGet(&get, engine.TierAll)
 		})
 		v, err := engine.ParseValue(engine.DataV1, get.Value(0))

@@ -16,27 +16,27 @@ func TestInvitationIsKept(t *testing.T) {
 	primary, g := proto.NodeID{5}, proto.GPID{App: 3}
 	app := proto.AppInfo{Status: proto.AppAvailable, AppID: 3, AppName: "t", AppType: "pegasus", PartitionCount: 1, MaxReplicaCount: 3}
 	invite := func(ballot proto.Ballot) {
-		onShard(c.node, 0, func(sh *Shard) {
+		onShard(c.Node, 0, func(sh *Shard) {
 			sh.handleMessage(primary, &proto.ReplMessage{Type: proto.ReplLearnInvite, Learner: true, GPID: g, Ballot: ballot, Primary: primary})
 		})
 	}
 	learns := func(ballot proto.Ballot) {
 		t.Helper()
 		testenv.Eventually(t, "it learns", func() bool {
-			return onPartition(c.node, g, func(p *partition) bool {
+			return onPartition(c.Node, g, func(p *partition) bool {
 				return p != nil && p.replica != nil && p.replica.Role() == consensus.Learner && p.replica.Ballot() == ballot
 			})
 		})
 	}
 	invite(1)
-	if onPartition(c.node, g, func(p *partition) bool { return p != nil }) {
+	if onPartition(c.Node, g, func(p *partition) bool { return p != nil }) {
 		t.Fatal("a replica of an unknown table")
 	}
-	onShard(c.node, 0, func(sh *Shard) { (&assignment{apps: []proto.AppInfo{app}}).deliver(sh) })
+	onShard(c.Node, 0, func(sh *Shard) { (&assignment{apps: []proto.AppInfo{app}}).deliver(sh) })
 	learns(1) // it had to be made
 
-	onShard(c.node, 0, func(sh *Shard) { sh.partitions[g].close() })
-	testenv.Eventually(t, "it is closed", func() bool { return onPartition(c.node, g, func(p *partition) bool { return p == nil }) })
+	onShard(c.Node, 0, func(sh *Shard) { sh.partitions[g].close() })
+	testenv.Eventually(t, "it is closed", func() bool { return onPartition(c.Node, g, func(p *partition) bool { return p == nil }) })
 	invite(2)
 	learns(2) // it had to be opened
 }

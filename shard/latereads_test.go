@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A lane's result is discarded if the replica is no longer primary when it returns: the next
@@ -27,13 +28,13 @@ func TestReadsThatComeBackTooLate(t *testing.T) {
 		s.turn(func() {
 			p.settle()
 			cold = true
-			reads = append(reads, s.request(proto.CodeGet, solo1, keyArgs("k", "")),
-				s.request(proto.CodeTTL, solo1, keyArgs("k", "")),
+			reads = append(reads, s.request(proto.CodeGet, solo1, fixture.KeyArgs("k", "")),
+				s.request(proto.CodeTTL, solo1, fixture.KeyArgs("k", "")),
 				s.request(proto.CodeSortkeyCount, solo1, func(b []byte) []byte { return proto.AppendBlobArg(b, []byte("k")) }),
 				s.request(proto.CodeMultiGet, solo1, (&proto.MultiGetRequest{HashKey: []byte("k"), StartInclusive: true}).AppendArgs),
 				s.request(proto.CodeMultiGet, solo1, keys.AppendArgs),
 				s.request(proto.CodeGetScanner, solo1, (&proto.GetScannerRequest{
-					Start: rawKey("k", ""), StartInclusive: true, Stop: engine.AppendNextHashKey(nil, []byte("k")),
+					Start: fixture.RawKey("k", ""), StartInclusive: true, Stop: engine.AppendNextHashKey(nil, []byte("k")),
 				}).AppendArgs))
 		})
 		want := proto.ErrOK

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // opLoad is records of a bulk load that counts from a moment: 0, behind whatever was written or
@@ -16,7 +17,7 @@ import (
 func opLoad(since int64, v string, touched map[string]bool, keys ...string) modelOp {
 	var b engine.BatchBuilder
 	for _, k := range keys {
-		b.Put(rawKey("h", k), 0, 0, []byte(v))
+		b.Put(fixture.RawKey("h", k), 0, 0, []byte(v))
 	}
 	args := proto.LoadRequest{Since: since, Records: b.Bytes()}
 	return modelOp{"load", proto.CodeBulkLoad, args.AppendArgs, func(there model) string {
@@ -34,7 +35,7 @@ func opLoad(since int64, v string, touched map[string]bool, keys ...string) mode
 func TestLoadedRecordsKnowTheirPlace(t *testing.T) {
 	t.Parallel()
 	rounds := 150
-	if testing.Short() || raceEnabled {
+	if testing.Short() || fixture.RaceEnabled {
 		rounds = 30
 	}
 	s := newSolo(t, disk.NewMem(1), "/log", func(o *Options) { o.Limits.MaxMutation = 600 })

@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // heldFor is long enough for a slow request and for a problem.
@@ -42,7 +43,7 @@ func stalledEntry(t *testing.T, m *groupNode) *slowlog.Entry {
 func TestStalledLoopIsRecordedWithTheRequestsThatWaited(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1}, patientTiming, func(o *Options) { o.SlowAfter = heldFor / 2 })
-	g.meta.groupTable(1, 1, 1)
+	g.meta.GroupTable(1, 1, 1)
 	g.full(1, 1, 1)
 	c, m := g.client(), g.primary(part0)
 	if err := c.put(1, 1, "key", "v"); err != nil {
@@ -50,14 +51,14 @@ func TestStalledLoopIsRecordedWithTheRequestsThatWaited(t *testing.T) {
 	}
 	conn := c.conns[m.node.Addr()]
 	holdLoop(t, m, func() {
-		_, hash := partOf(1, 1, "key")
-		conn.out = conn.out[:0]
-		conn.add(proto.CodeGet, part0, hash, keyArgs("key", "s"))
-		if _, err := conn.conn.Write(conn.out); err != nil {
+		_, hash := fixture.PartOf(1, 1, "key")
+		conn.Out = conn.Out[:0]
+		conn.Add(proto.CodeGet, part0, hash, fixture.KeyArgs("key", "s"))
+		if _, err := conn.Conn.Write(conn.Out); err != nil {
 			t.Fatal(err)
 		}
 	})
-	if _, err := conn.read(); err != nil {
+	if _, err := conn.Read(); err != nil {
 		t.Fatal(err)
 	}
 	if e := stalledEntry(t, m); string(e.HashKey) != "key" {
@@ -73,8 +74,8 @@ func TestStalledLoopIsRecordedWithTheRequestsThatWaited(t *testing.T) {
 		}
 		return false
 	})
-	conn.t = t
-	if text := conn.command("slow-log"); !strings.Contains(text, ": loop=") || !strings.Contains(text, "event loop 0 stalled for") {
+	conn.T = t
+	if text := command(conn, "slow-log"); !strings.Contains(text, ": loop=") || !strings.Contains(text, "event loop 0 stalled for") {
 		t.Errorf("slow-log: %s", text)
 	}
 }
@@ -82,7 +83,7 @@ func TestStalledLoopIsRecordedWithTheRequestsThatWaited(t *testing.T) {
 func TestStalledPrimaryDoesNotBlameItsPeers(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1}, patientTiming, func(o *Options) { o.SlowAfter = heldFor / 2 })
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	c, primary := g.client(), g.primary(part0)
 	thawMember := g.secondary(part0).freeze()

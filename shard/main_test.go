@@ -7,6 +7,7 @@ import (
 	"go.uber.org/goleak"
 
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // patience is how long a test waits for a condition before it gives up; only a failing test ever waits so long.
@@ -15,8 +16,8 @@ const patience = testenv.Timeout
 // TestMain proves that no test leaves a goroutine behind. The pool that gnet enrolls connections with is one per process
 // and keeps idle workers for ten seconds. A process started by the crash test runs a node instead of tests.
 func TestMain(m *testing.M) {
-	if os.Getenv(childEnv) != "" {
-		runChild()
+	if os.Getenv(fixture.ChildEnv) != "" {
+		RunChild()
 		return
 	}
 	goleak.VerifyTestMain(m,

@@ -13,6 +13,7 @@ import (
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/tableenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // However requests are mixed, what runs count is what counting them one at a time does.
@@ -106,48 +107,48 @@ func BenchmarkCounting(b *testing.B) {
 // endPeriodAfter ends the collector's period once it has counted so many puts. The period also
 // ends by itself, every ten seconds, so it may not have all of the newest puts.
 func (c *cluster) endPeriodAfter(puts uint64) {
-	c.t.Helper()
-	testenv.Eventually(c.t, "the puts are counted", func() bool {
+	c.T.Helper()
+	testenv.Eventually(c.T, "the puts are counted", func() bool {
 		n := uint64(0)
-		c.node.collector.Look(func(r *monitor.Replica) {
+		c.Node.collector.Look(func(r *monitor.Replica) {
 			if m := r.Kinds[meter.Put]; m != nil {
 				n += m.Latency.Count()
 			}
 		})
 		return n == puts
 	})
-	c.node.collector.EndPeriod()
+	c.Node.collector.EndPeriod()
 }
 
 func TestPercentilesAreOfTheLastPeriod(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	cl := c.dial()
+	c.Table(1, 1, nil)
+	cl := c.Dial()
 	g, puts := proto.GPID{App: 1}, uint64(0)
 	var load *monitor.Load
 	testenv.Eventually(t, "a period with writes", func() bool {
-		fill(cl, 1, 1, 20, "v")
+		fixture.Fill(cl, 1, 1, 20, "v")
 		puts += 20
 		c.endPeriodAfter(puts)
-		load = c.node.collector.Recent(g)
+		load = c.Node.collector.Recent(g)
 		return load.WriteP50 > 0
 	})
 	if load.WriteP99 < load.WriteP50 || load.ReadP99 != 0 {
 		t.Errorf("in the period of the writes: %+v", load)
 	}
 	c.endPeriodAfter(puts)
-	if load := c.node.collector.Recent(g); load.WriteP50 != 0 || load.WriteP99 != 0 || load.ReadP99 != 0 {
+	if load := c.Node.collector.Recent(g); load.WriteP50 != 0 || load.WriteP99 != 0 || load.ReadP99 != 0 {
 		t.Errorf("in a period without writes: %+v", load)
 	}
 }
 
 // Filling in a snapshot again costs the loop copies and no memory.
 func TestSnapshotAllocatesNothing(t *testing.T) {
-	if raceEnabled {
+	if fixture.RaceEnabled {
 		t.Skip("the race detector allocates")
 	}
-	h := newHot(t, proto.CodeGet, keyArgs("h", "k"), 16)
+	h := newHot(t, proto.CodeGet, fixture.KeyArgs("h", "k"), 16)
 	back := make(chan *monitor.Snapshot, 1)
 	a, ask := monitor.NewSnapshot(0, back), newSnapshotAsked()
 	ask.to = a
@@ -178,7 +179,7 @@ func TestSnapshotAllocatesNothing(t *testing.T) {
 func BenchmarkSnapshot(b *testing.B) {
 	for _, replicas := range []int{10, 1000} {
 		b.Run(strconv.Itoa(replicas), func(b *testing.B) {
-			h := newHot(b, proto.CodeGet, keyArgs("h", "k"), 1)
+			h := newHot(b, proto.CodeGet, fixture.KeyArgs("h", "k"), 1)
 			back := make(chan *monitor.Snapshot, 1)
 			a, ask := monitor.NewSnapshot(0, back), newSnapshotAsked()
 			ask.to = a

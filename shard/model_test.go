@@ -15,6 +15,7 @@ import (
 	"pegasus/shard/internal/request/lookup"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // actor is a member of a group of three that changes roles, whose disk is full now and then, and that is asked for records all the
@@ -111,7 +112,7 @@ func (a *actor) prepared() {
 	}
 	var b engine.BatchBuilder
 	for _, w := range list {
-		b.Put(rawKey(w.key, ""), 0, 0, []byte(w.value))
+		b.Put(fixture.RawKey(w.key, ""), 0, 0, []byte(w.value))
 	}
 	a.send(a.others[0], &proto.ReplMessage{
 		Type: proto.ReplPrepare, Decree: d, Committed: s.Verified, Timestamp: 1<<60 + int64(a.rng.Uint32()), Batch: b.Bytes(),
@@ -124,7 +125,7 @@ func (a *actor) prepared() {
 // put is a client's write to this primary.
 func (a *actor) put() {
 	w, before := a.newWrite(), a.p.replica.Prepared()
-	a.turn(func() { a.request(proto.CodePut, a.p.gpid, putArgs(w.key, "", w.value)) })
+	a.turn(func() { a.request(proto.CodePut, a.p.gpid, fixture.PutArgs(w.key, "", w.value)) })
 	m := a.p.writes.Current
 	if d := a.p.replica.Prepared(); d > before {
 		m = a.p.writes.Newest()
@@ -174,7 +175,7 @@ func (a *actor) ask(n int) (seqs []int32, keys []string) {
 		a.seq++
 		key := fmt.Sprint("k", a.rng.IntN(actorKeys))
 		frame, mark := proto.AppendBackupRequest(nil, proto.CodeGet, a.p.gpid, a.seq, 1000, 0)
-		frame = proto.FinishBackupRequest(keyArgs(key, "")(frame), mark)
+		frame = proto.FinishBackupRequest(fixture.KeyArgs(key, "")(frame), mark)
 		var req proto.Request
 		if n, _, err := proto.ParseTHFT(frame, len(frame), &req); err != nil || n != len(frame) {
 			a.t.Errorf("own frame: %d, %v", n, err)

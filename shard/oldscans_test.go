@@ -6,6 +6,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/network/relay"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A client that scans the partitions which a table had before it was split gets an error that makes
@@ -14,18 +15,18 @@ import (
 func TestScansThatMissedASplit(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.table(1, 2, nil)
-	old := c.dial()
+	c.Table(1, 2, nil)
+	old := c.Dial()
 	for _, key := range []string{"a", "b", "c", "d", "e", "f"} {
-		old.put(1, 2, key, "s", "v")
+		old.Put(1, 2, key, "s", "v")
 	}
 	official := proto.GetScannerRequest{Start: []byte{0, 0}, Stop: []byte{0xff, 0xff}, StartInclusive: true, ValidateHash: proto.BoolTrue}
 	ours := official
 	ours.FullScan = proto.BoolTrue
 	g := proto.GPID{App: 1, Part: 1}
-	scan := func(cl *testClient, req proto.GetScannerRequest) proto.ScanResponse {
+	scan := func(cl *fixture.Client, req proto.GetScannerRequest) proto.ScanResponse {
 		t.Helper()
-		return cl.batch(cl.call(proto.CodeGetScanner, g, uint64(g.Part), req.AppendArgs))
+		return cl.Batch(cl.Call(proto.CodeGetScanner, g, uint64(g.Part), req.AppendArgs))
 	}
 	all := scan(old, official).KVs.N
 	if all == 0 {
@@ -34,31 +35,31 @@ func TestScansThatMissedASplit(t *testing.T) {
 	tell := func(splitting bool) {
 		t.Helper()
 		a := &proto.Assignments{Revision: 2, Settings: []proto.TableSettings{{AppID: 1, MinReplicas: 1, Splitting: splitting}}}
-		c.meta.with(func() {
-			app := c.meta.apps[1]
+		c.Meta.With(func() {
+			app := c.Meta.Apps[1]
 			app.PartitionCount = 4
 			a.Apps = []proto.AppInfo{app}
-			config := c.meta.parts[g]
+			config := c.Meta.Parts[g]
 			config.Ballot++
 			config.Partitions, config.SplitAt = 4, 1
-			c.meta.parts[g] = config
+			c.Meta.Parts[g] = config
 			a.Partitions = []proto.PartitionConfig{config}
 		})
-		c.meta.push(proto.PeerAssign, a)
+		c.Meta.Push(proto.PeerAssign, a)
 		testenv.Eventually(t, "the server has heard of it", func() bool {
-			return onPartition(c.node, g, func(p *partition) bool {
+			return onPartition(c.Node, g, func(p *partition) bool {
 				return p.partitions() == 4 && p.shard.tables[1].Splitting == splitting && p.mayRead(false)
 			})
 		})
 	}
-	refused := func(what string, cl *testClient) {
+	refused := func(what string, cl *fixture.Client) {
 		t.Helper()
 		r := scan(cl, official)
 		if r.KVs.N != 0 || r.Context <= relay.FirstRefused {
 			t.Fatalf("%s: %d records, context %d", what, r.KVs.N, r.Context)
 		}
 		next := func(context int64) proto.Reply {
-			return cl.call(proto.CodeScan, g, uint64(g.Part), func(b []byte) []byte { return proto.AppendScanArgs(b, context) })
+			return cl.Call(proto.CodeScan, g, uint64(g.Part), func(b []byte) []byte { return proto.AppendScanArgs(b, context) })
 		}
 		if r := next(r.Context); r.Code() != proto.ErrInvalidState {
 			t.Errorf("%s: the next batch is answered %v, which makes no client ask meta", what, r.Code())
@@ -70,7 +71,7 @@ func TestScansThatMissedASplit(t *testing.T) {
 			}
 		}
 	}
-	served := func(what string, cl *testClient, req proto.GetScannerRequest) {
+	served := func(what string, cl *fixture.Client, req proto.GetScannerRequest) {
 		t.Helper()
 		if r := scan(cl, req); r.Context != proto.ScanCompleted {
 			t.Errorf("%s: context %d", what, r.Context)
@@ -78,7 +79,7 @@ func TestScansThatMissedASplit(t *testing.T) {
 	}
 
 	tell(true)
-	between := c.dial()
+	between := c.Dial()
 	refused("during the split, a session from before", old)
 	refused("during the split, a new session", between)
 	served("during the split, a client of this project", old, ours)
@@ -87,5 +88,5 @@ func TestScansThatMissedASplit(t *testing.T) {
 	refused("after the split, a session from before", old)
 	refused("after the split, a session from during it", between)
 	served("after the split, a client of this project", old, ours)
-	served("after the split, a new session", c.dial(), official)
+	served("after the split, a new session", c.Dial(), official)
 }

@@ -15,6 +15,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A replica that finds its disk full and the reserve gone when the server starts after a crash
@@ -30,25 +31,25 @@ func TestStartOnAFullDisk(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	c := newCluster(t, 1, twoDisks(t))
-	c.table(1, 2, nil)
-	client := c.dial()
+	c := newCluster(t, 1, TwoDisks(t))
+	c.Table(1, 2, nil)
+	client := c.Dial()
 	onSmall := ""
 	for _, key := range []string{"a", "b", "c", "d"} {
-		client.put(1, 2, key, "", key)
-		if onPartition(c.node, partOfKey(key), func(p *partition) string { return p.dir.Tag }) == "two" {
+		client.Put(1, 2, key, "", key)
+		if onPartition(c.Node, partOfKey(key), func(p *partition) string { return p.dir.Tag }) == "two" {
 			onSmall = key
 		}
 	}
-	c.quiet()
+	c.Quiet()
 	// The directories are now as a crash would leave them.
 	first := filepath.Join(t.TempDir(), "one")
-	for from, to := range map[string]string{c.opts.DataDirs[0].Path: first, c.opts.DataDirs[1].Path: small} {
-		if out, err := exec.Command("cp", "-a", "--sparse=always", copyDir(t, from)+"/.", to).CombinedOutput(); err != nil {
+	for from, to := range map[string]string{c.Opts.DataDirs[0].Path: first, c.Opts.DataDirs[1].Path: small} {
+		if out, err := exec.Command("cp", "-a", "--sparse=always", fixture.CopyDir(t, from)+"/.", to).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	c.stop()
+	c.Stop()
 	if err := os.RemoveAll(filepath.Join(small, datadir.ReserveFile)); err != nil {
 		t.Fatal(err)
 	}
@@ -70,23 +71,23 @@ func TestStartOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	fresh := testOptions(t, first, 1, c.opts.Metas...)
-	c.opts.Listen, c.opts.ShardPort = fresh.Listen, fresh.ShardPort
-	c.opts.DataDirs, c.opts.LogDir = []datadir.Spec{{Tag: "one", Path: first}, {Tag: "two", Path: small}}, first
-	c.start()
+	fresh := NodeOptions(t, first, 1, c.Opts.Metas...)
+	c.Opts.Listen, c.Opts.ShardPort = fresh.Listen, fresh.ShardPort
+	c.Opts.DataDirs, c.Opts.LogDir = []datadir.Spec{{Tag: "one", Path: first}, {Tag: "two", Path: small}}, first
+	c.Start()
 	waiting := func(p *partition) bool {
 		return p != nil && p.life.State() == driver.Opening && p.life.Doing() == driver.Recover
 	}
-	if onSmall == "" || !onPartition(c.node, partOfKey(onSmall), waiting) {
+	if onSmall == "" || !onPartition(c.Node, partOfKey(onSmall), waiting) {
 		t.Fatalf("the replica of %q does not wait for space", onSmall)
 	}
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	c.served(1, 2)
-	client = c.dial()
+	c.Served(1, 2)
+	client = c.Dial()
 	for _, key := range []string{"a", "b", "c", "d"} {
-		if v, _ := client.get(1, 2, key, ""); v != key {
+		if v, _ := client.Get(1, 2, key, ""); v != key {
 			t.Errorf("%s: got %q", key, v)
 		}
 	}
@@ -96,6 +97,6 @@ func TestStartOnAFullDisk(t *testing.T) {
 }
 
 func partOfKey(key string) proto.GPID {
-	part, _ := partOf(1, 2, key)
+	part, _ := fixture.PartOf(1, 2, key)
 	return part
 }

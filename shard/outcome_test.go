@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // takenForRefused reports whether clients conclude from code that a write was not executed.
@@ -37,7 +38,7 @@ func newOutcomeRig(t *testing.T) *outcomeRig {
 		return nil
 	}}))
 	r.p.dir.Path = t.TempDir()
-	r.turn(func() { r.request(proto.CodePut, part0, putArgs("h", "s", "1")) })
+	r.turn(func() { r.request(proto.CodePut, part0, fixture.PutArgs("h", "s", "1")) })
 	r.finish()
 	return r
 }
@@ -71,11 +72,11 @@ var interruptions = map[string]func(r *outcomeRig){
 func TestUnknownOutcomeIsNeverReportedAsRefusal(t *testing.T) {
 	t.Parallel()
 	writes := map[proto.Code]func([]byte) []byte{
-		proto.CodePut:         putArgs("h", "s", "2"),
-		proto.CodeRemove:      keyArgs("h", "s"),
-		proto.CodeIncr:        incrArgs("h", "s", 1),
-		proto.CodeCheckAndSet: casArgs("h", "s", "1", "2"),
-		proto.CodeRedisWrite:  redisArgs("h", "incr", "h"),
+		proto.CodePut:         fixture.PutArgs("h", "s", "2"),
+		proto.CodeRemove:      fixture.KeyArgs("h", "s"),
+		proto.CodeIncr:        fixture.IncrArgs("h", "s", 1),
+		proto.CodeCheckAndSet: fixture.CasArgs("h", "s", "1", "2"),
+		proto.CodeRedisWrite:  fixture.RedisArgs("h", "incr", "h"),
 	}
 	for name, interrupt := range interruptions {
 		for code, args := range writes {
@@ -115,7 +116,7 @@ func TestQueuedWriteIsRefusedWithoutEffect(t *testing.T) {
 			var seq int32
 			var pending int
 			r.turn(func() {
-				seq = r.request(proto.CodeIncr, part0, incrArgs("h", "s", 1))
+				seq = r.request(proto.CodeIncr, part0, fixture.IncrArgs("h", "s", 1))
 				interruptions[name](r)
 			})
 			r.do(func() { pending = r.sh.log.PendingBytes() })

@@ -18,6 +18,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // expiryRig is a primary whose log waits for finish, and whose keys expire at deadline.
@@ -96,14 +97,14 @@ type expiryRequest struct {
 // command returns a Redis command on the hash key k. @ stands for the deadline.
 func (r *expiryRig) command(code proto.Code, line string) expiryRequest {
 	words := strings.Fields(strings.ReplaceAll(line, "@", fmt.Sprint(r.deadline.UnixMilli())))
-	return expiryRequest{code, redisArgs("k", words...)}
+	return expiryRequest{code, fixture.RedisArgs("k", words...)}
 }
 
 func (r *expiryRig) write(line string) expiryRequest { return r.command(proto.CodeRedisWrite, line) }
 func (r *expiryRig) read(line string) expiryRequest  { return r.command(proto.CodeRedisRead, line) }
 
 func (r *expiryRig) putExpiring(hashKey, sortKey string) expiryRequest {
-	m := proto.PutRequest{Key: rawKey(hashKey, sortKey), Value: []byte("1"), Expire: int32(engine.EpochSeconds(r.deadline.UnixMicro()))}
+	m := proto.PutRequest{Key: fixture.RawKey(hashKey, sortKey), Value: []byte("1"), Expire: int32(engine.EpochSeconds(r.deadline.UnixMicro()))}
 	return expiryRequest{proto.CodePut, m.AppendArgs}
 }
 
@@ -190,11 +191,11 @@ func (r *expiryRig) value(seq int32) string {
 }
 
 func getOf(hashKey, sortKey string) expiryRequest {
-	return expiryRequest{proto.CodeGet, keyArgs(hashKey, sortKey)}
+	return expiryRequest{proto.CodeGet, fixture.KeyArgs(hashKey, sortKey)}
 }
 
 func scanOfK(batch int32) expiryRequest {
-	m := proto.GetScannerRequest{Start: rawKey("k", ""), StartInclusive: true, Stop: engine.AppendNextHashKey(nil, []byte("k")), BatchSize: batch}
+	m := proto.GetScannerRequest{Start: fixture.RawKey("k", ""), StartInclusive: true, Stop: engine.AppendNextHashKey(nil, []byte("k")), BatchSize: batch}
 	return expiryRequest{proto.CodeGetScanner, m.AppendArgs}
 }
 
@@ -209,7 +210,7 @@ func nativeReads() map[string]expiryRequest {
 	}
 	return map[string]expiryRequest{
 		"get":             getOf("k", ""),
-		"ttl":             {proto.CodeTTL, keyArgs("k", "")},
+		"ttl":             {proto.CodeTTL, fixture.KeyArgs("k", "")},
 		"multi_get":       {proto.CodeMultiGet, keys.AppendArgs},
 		"multi_get range": {proto.CodeMultiGet, (&proto.MultiGetRequest{HashKey: []byte("k"), StartInclusive: true}).AppendArgs},
 		"batch_get":       {proto.CodeBatchGet, batch.AppendArgs},
@@ -221,14 +222,14 @@ func nativeReads() map[string]expiryRequest {
 // ifKExists is a transaction that writes k/f if k exists.
 func ifKExists() expiryRequest {
 	var m txnwire.Request
-	m.If = m.If.Append(&txnwire.Op{Kind: txnwire.Check, Key: rawKey("k", ""), Check: proto.CheckExist})
-	m.Then = m.Then.Append(&txnwire.Op{Kind: txnwire.Put, Key: rawKey("k", "f"), Value: []byte("2")})
+	m.If = m.If.Append(&txnwire.Op{Kind: txnwire.Check, Key: fixture.RawKey("k", ""), Check: proto.CheckExist})
+	m.Then = m.Then.Append(&txnwire.Op{Kind: txnwire.Put, Key: fixture.RawKey("k", "f"), Value: []byte("2")})
 	return expiryRequest{proto.CodeTransaction, m.AppendArgs}
 }
 
 // persistK is an incr that removes the expiry of k.
 func persistK() expiryRequest {
-	return expiryRequest{proto.CodeIncr, (&proto.IncrRequest{Key: rawKey("k", ""), Increment: 1, Expire: -1}).AppendArgs}
+	return expiryRequest{proto.CodeIncr, (&proto.IncrRequest{Key: fixture.RawKey("k", ""), Increment: 1, Expire: -1}).AppendArgs}
 }
 
 func TestReadsWaitForAWriteThatHasFoundTheirKeyAlive(t *testing.T) {
@@ -246,7 +247,7 @@ func TestReadsWaitForAWriteThatHasFoundTheirKeyAlive(t *testing.T) {
 	}
 	mutate := proto.CheckAndMutateRequest{HashKey: []byte("k"), CheckType: proto.CheckExist}
 	mutate.Mutations.AddMutation(proto.Mutation{Op: proto.MutatePut, SortKey: []byte("f"), Value: []byte("2")})
-	withHeads := expiryRequest{proto.CodeRedisWrite, redisArgs("set", "sadd", "set", "m")}
+	withHeads := expiryRequest{proto.CodeRedisWrite, fixture.RedisArgs("set", "sadd", "set", "m")}
 	for name, writes := range map[string]func(*expiryRig) []expiryRequest{
 		"string":           redisCase("set k 1 pxat @", "getex k persist"),
 		"set":              redisCase("sadd k f", "pexpireat k @", "persist k"),
@@ -255,7 +256,7 @@ func TestReadsWaitForAWriteThatHasFoundTheirKeyAlive(t *testing.T) {
 		"lease":            redisCase("set k 1 pxat @", "eval return(redis.call('get','k')and(redis.call('set','{k}x',1))) 1 k"),
 		"incr":             nativeCase(persistK()),
 		"incr beside sets": nativeCase(withHeads, persistK()),
-		"check_and_set":    nativeCase(expiryRequest{proto.CodeCheckAndSet, casArgs("k", "", "1", "2")}),
+		"check_and_set":    nativeCase(expiryRequest{proto.CodeCheckAndSet, fixture.CasArgs("k", "", "1", "2")}),
 		"check_and_mutate": nativeCase(expiryRequest{proto.CodeCheckAndMutate, mutate.AppendArgs}),
 		"transaction":      nativeCase(ifKExists()),
 	} {
@@ -263,10 +264,10 @@ func TestReadsWaitForAWriteThatHasFoundTheirKeyAlive(t *testing.T) {
 			r := newExpiryRig(t)
 			list, reads := writes(r), nativeReads()
 			var get txnwire.Request
-			get.Then = get.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: rawKey("k", "")})
+			get.Then = get.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: fixture.RawKey("k", "")})
 			reads["transaction"] = expiryRequest{proto.CodeTransactionRead, get.AppendArgs}
 			reads["exists"], reads["write without effect"] = r.read("exists k {k}x"), r.write("exists k {k}x")
-			reads["key count"] = expiryRequest{proto.CodeRedisRead, redisArgs("", "keycount", "")}
+			reads["key count"] = expiryRequest{proto.CodeRedisRead, fixture.RedisArgs("", "keycount", "")}
 			reads["string"] = expiryRequest{proto.CodeGet, func(b []byte) []byte { return redis.AppendStringArg(b, []byte("k"), []byte("k")) }}
 			r.run(list[:len(list)-1]...)
 			r.propose(list[len(list)-1])
@@ -290,7 +291,7 @@ func TestReadsWaitForAWriteThatHasFoundTheirKeyAlive(t *testing.T) {
 
 func TestReadsOfOtherKeysSeeTheirExpiryWithoutWaiting(t *testing.T) {
 	t.Parallel()
-	for _, write := range []expiryRequest{persistK(), ifKExists(), {proto.CodeRedisWrite, redisArgs("k", "persist", "k")}} {
+	for _, write := range []expiryRequest{persistK(), ifKExists(), {proto.CodeRedisWrite, fixture.RedisArgs("k", "persist", "k")}} {
 		r := newExpiryRig(t)
 		r.run(r.putExpiring("k", ""), r.putExpiring("other", ""))
 		r.jump(-9 * time.Second)
@@ -430,7 +431,7 @@ func TestColdReadShowsNoExpiredRecordBesideALaterWrite(t *testing.T) {
 	t.Parallel()
 	for kind := range new(expiryRig).readsOfSeveralRecords() {
 		r := newExpiryRig(t)
-		read, later := r.readsOfSeveralRecords()[kind], expiryRequest{proto.CodePut, putArgs("k", "f", "2")}
+		read, later := r.readsOfSeveralRecords()[kind], expiryRequest{proto.CodePut, fixture.PutArgs("k", "f", "2")}
 		if kind == "exists" {
 			later = r.write("set {k}x 2")
 		}
@@ -481,7 +482,7 @@ func TestScanReturnsARecordThatWasRenewedAfterItsSnapshot(t *testing.T) {
 	if err := batch.DecodeResult(r.replies[r.run(scanOfK(1))].Body); err != nil {
 		t.Fatal(err)
 	}
-	r.run(expiryRequest{proto.CodeCheckAndSet, casArgs("k", "renewed", "1", "2")})
+	r.run(expiryRequest{proto.CodeCheckAndSet, fixture.CasArgs("k", "renewed", "1", "2")})
 	r.jump(time.Minute)
 	var got []string
 	for batch.Context > 0 {
@@ -491,7 +492,7 @@ func TestScanReturnsARecordThatWasRenewedAfterItsSnapshot(t *testing.T) {
 		}
 		for list, i := batch.KVs.Reader(), 0; i < batch.KVs.N; i++ {
 			kv := list.KeyValue()
-			got = append(got, fmt.Sprintf("%s=%s", kv.Key[len(rawKey("k", "")):], kv.Value))
+			got = append(got, fmt.Sprintf("%s=%s", kv.Key[len(fixture.RawKey("k", "")):], kv.Value))
 		}
 	}
 	if fmt.Sprint(got) != "[renewed=2]" {

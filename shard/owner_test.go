@@ -14,11 +14,11 @@ import (
 func TestLoopObjectsAssertTheirOwner(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	c.put(1, 1)
 	var reader *mutlog.Reader
 	var err error
-	p := onPartition(c.node, only, func(p *partition) *partition {
+	p := onPartition(c.Node, only, func(p *partition) *partition {
 		reader, err = p.shard.log.Read(only, p.replica.Committed(), p.replica.Committed())
 		return p
 	})
@@ -38,7 +38,7 @@ func TestLoopObjectsAssertTheirOwner(t *testing.T) {
 			use()
 		}()
 	}
-	if err := onPartition(c.node, only, func(*partition) error { return reader.Close() }); err != nil {
+	if err := onPartition(c.Node, only, func(*partition) error { return reader.Close() }); err != nil {
 		t.Error(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 type perfAnswer struct {
@@ -29,12 +30,12 @@ type perfAnswer struct {
 func TestPerfCounters(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.table(3, 4, nil)
-	cl := c.dial()
+	c.Table(3, 4, nil)
+	cl := c.Dial()
 	ask := func(cmd string, args ...string) map[string]float64 {
 		t.Helper()
 		var a perfAnswer
-		text := remote(t, c.opts.Listen, cmd, args...)
+		text := fixture.Remote(t, c.Opts.Listen, cmd, args...)
 		if err := json.Unmarshal([]byte(text), &a); err != nil || a.Result != "OK" || time.Since(time.Unix(a.Timestamp, 0)) > time.Minute {
 			t.Fatalf("%s %q: %v, %.200s", cmd, args, err, text)
 		}
@@ -51,7 +52,7 @@ func TestPerfCounters(t *testing.T) {
 	puts := uint64(0)
 	testenv.Succeeds(t, "a period with all 50 puts", func() error {
 		for i := range 50 { // more than partitions
-			cl.put(3, 4, fmt.Sprint(i), "", strings.Repeat("v", 100))
+			cl.Put(3, 4, fmt.Sprint(i), "", strings.Repeat("v", 100))
 		}
 		puts += 50
 		c.endPeriodAfter(puts)
@@ -89,7 +90,7 @@ func TestPerfCounters(t *testing.T) {
 	if none := ask("perf-counters-by-substr", "no such counter"); len(none) != 0 {
 		t.Errorf("%v", none)
 	}
-	if text := remote(t, c.opts.Listen, "perf-counters", "[a"); !strings.Contains(text, `"result":"ERROR: invalid filter`) {
+	if text := fixture.Remote(t, c.Opts.Listen, "perf-counters", "[a"); !strings.Contains(text, `"result":"ERROR: invalid filter`) {
 		t.Errorf("an expression that is none: %s", text)
 	}
 }
@@ -101,7 +102,7 @@ func TestKeepFlags(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.KeepErrors, o.KeepGarbage = 48*time.Hour, 0 })
 	page := func(path string) string {
 		t.Helper()
-		resp, err := http.Get("http://" + c.opts.Listen + path)
+		resp, err := http.Get("http://" + c.Opts.Listen + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,7 +127,7 @@ func TestKeepFlags(t *testing.T) {
 	old := fmt.Sprint(time.Now().Add(-time.Minute).UnixMicro())
 	aside := map[string]string{}
 	for kind, suffix := range map[string]string{"error": ".err", "garbage": ".gar", "migration_origin": ".disk.migrate.ori"} {
-		aside[kind] = filepath.Join(c.dir, datadir.ReplicasDir, "9.1.pegasus."+old+suffix)
+		aside[kind] = filepath.Join(c.Dir, datadir.ReplicasDir, "9.1.pegasus."+old+suffix)
 		if err := os.MkdirAll(aside[kind], 0o755); err != nil {
 			t.Fatal(err)
 		}

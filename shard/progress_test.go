@@ -9,6 +9,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // These tests demand progress while a fault lasts, or right after it ends, with no restart or
@@ -18,20 +19,20 @@ import (
 // The meta proposes nothing until resume is called.
 func behindGroup(t *testing.T) (g *group, behind *groupNode, resume func()) {
 	g = newGroup(t, []int{1, 1, 1}, smallLog, patientTiming)
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
-	g.meta.with(func() { g.meta.group.frozen = true })
+	g.meta.With(func() { g.meta.Group.Frozen = true })
 	behind = g.secondary(part0)
 	testenv.Eventually(t, "a secondary is removed", func() bool {
 		onPartition(g.primary(part0).node, part0, func(p *partition) any {
 			p.step(&consensus.Event{Kind: consensus.EventRemove, Node: behind.id})
 			return nil
 		})
-		return len(g.meta.config(part0).Secondaries) == 1
+		return len(g.meta.Config(part0).Secondaries) == 1
 	})
 	g.full(1, 1, 2)
 	g.outgrow(2 << 20)
-	return g, behind, func() { g.meta.with(func() { g.meta.group.frozen = false }) }
+	return g, behind, func() { g.meta.With(func() { g.meta.Group.Frozen = false }) }
 }
 
 // obstruct puts a file where a server needs a directory of its replica, and returns its removal.
@@ -87,8 +88,8 @@ func TestRebuildMovesOnFromDeadLearner(t *testing.T) {
 	testenv.Eventually(t, "a checkpoint is offered", func() bool { return primary.stat(checkpoints) > 0 })
 	learner.stop()
 	testenv.Eventually(t, "the primary reports no learner", func() bool {
-		return get(g.meta, func() bool {
-			r := g.meta.reports[part0]
+		return fixture.Get(g.meta, func() bool {
+			r := g.meta.Reports[part0]
 			return r.Role == int32(consensus.Primary) && len(r.Learners) == 0
 		})
 	})
@@ -105,7 +106,7 @@ func TestWritesGoOnWithoutHungSecondary(t *testing.T) {
 		// A removal that a stall of the machine causes must not delay the intended one for long.
 		o.Timing.Slow, o.Timing.SlowPer = time.Second, time.Second
 	})
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	hung, release := g.secondary(part0), make(chan struct{})
 	unblock := sync.OnceFunc(func() { close(release) })
@@ -123,7 +124,7 @@ func TestWritesGoOnWithoutHungSecondary(t *testing.T) {
 	c := g.client()
 	testenv.Eventually(t, "a write is acknowledged without the hung secondary", func() bool {
 		err := c.put(1, 1, "k", "v")
-		config := g.meta.config(part0)
+		config := g.meta.Config(part0)
 		return err == nil && !holds(&config, hung.id)
 	})
 	unblock()

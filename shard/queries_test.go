@@ -11,12 +11,13 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2, 1}, patientTiming)
-	g.meta.groupTable(1, 4, 2)
+	g.meta.GroupTable(1, 4, 2)
 	g.full(1, 4, 2)
 	c := g.client()
 	for i := range 40 {
@@ -27,9 +28,9 @@ func TestQueries(t *testing.T) {
 	// On a machine that is short of time a member may have been given up and taken back meanwhile.
 	testenv.Eventually(t, "every replica to follow its configuration", func() bool {
 		for _, m := range g.nodes {
-			infos := askAdmin[proto.QueryReplicaInfoResponse](t, m.opts.Listen, proto.CodeQueryReplicaInfo, &proto.QueryReplicaInfoRequest{})
+			infos := fixture.AskAdmin[proto.QueryReplicaInfoResponse](t, m.opts.Listen, proto.CodeQueryReplicaInfo, &proto.QueryReplicaInfoRequest{})
 			for _, r := range infos.Replicas {
-				if r.Ballot != g.meta.config(r.PID).Ballot {
+				if r.Ballot != g.meta.Config(r.PID).Ballot {
 					return false
 				}
 			}
@@ -38,13 +39,13 @@ func TestQueries(t *testing.T) {
 	})
 	primaries := 0
 	for _, m := range g.nodes {
-		infos := askAdmin[proto.QueryReplicaInfoResponse](t, m.opts.Listen, proto.CodeQueryReplicaInfo, &proto.QueryReplicaInfoRequest{})
+		infos := fixture.AskAdmin[proto.QueryReplicaInfoResponse](t, m.opts.Listen, proto.CodeQueryReplicaInfo, &proto.QueryReplicaInfoRequest{})
 		if len(infos.Replicas) != 4 || infos.Err != proto.ErrOK {
 			t.Fatalf("%d replicas, %v", len(infos.Replicas), infos.Err)
 		}
 		held := 0
 		for _, r := range infos.Replicas {
-			config := g.meta.config(r.PID)
+			config := g.meta.Config(r.PID)
 			want := proto.PSSecondary
 			if config.Primary == m.id {
 				want = proto.PSPrimary
@@ -54,17 +55,17 @@ func TestQueries(t *testing.T) {
 				r.LastPreparedDecree < 1 || *r.ManualCompactStatus != proto.CompactionIdle {
 				t.Errorf("replica %+v", r)
 			}
-			d := askAdmin[proto.QueryReplicaDecreeResponse](t, m.opts.Listen, proto.CodeQueryPNDecree, &proto.QueryReplicaDecreeRequest{PID: r.PID})
+			d := fixture.AskAdmin[proto.QueryReplicaDecreeResponse](t, m.opts.Listen, proto.CodeQueryPNDecree, &proto.QueryReplicaDecreeRequest{PID: r.PID})
 			if d.Err != proto.ErrOK || d.LastDecree < r.LastCommittedDecree {
 				t.Errorf("decree of %v: %+v", r.PID, d)
 			}
 		}
 		primaries += held
-		apps := askAdmin[proto.QueryAppInfoResponse](t, m.opts.Listen, proto.CodeQueryAppInfo, &proto.QueryAppInfoRequest{})
+		apps := fixture.AskAdmin[proto.QueryAppInfoResponse](t, m.opts.Listen, proto.CodeQueryAppInfo, &proto.QueryAppInfoRequest{})
 		if len(apps.Apps) != 1 || apps.Apps[0].AppName != "t" || apps.Apps[0].PartitionCount != 4 {
 			t.Errorf("tables %+v", apps.Apps)
 		}
-		disks := askAdmin[proto.QueryDiskInfoResponse](t, m.opts.Listen, proto.CodeQueryDiskInfo, &proto.QueryDiskInfoRequest{AppName: "t"})
+		disks := fixture.AskAdmin[proto.QueryDiskInfoResponse](t, m.opts.Listen, proto.CodeQueryDiskInfo, &proto.QueryDiskInfoRequest{AppName: "t"})
 		if len(disks.DiskInfos) != 1 || disks.TotalCapacityMB == 0 || disks.TotalCapacityMB != disks.DiskInfos[0].DiskCapacityMB ||
 			disks.TotalAvailableMB != disks.DiskInfos[0].DiskAvailableMB {
 			t.Fatalf("disks %+v", disks)
@@ -78,14 +79,14 @@ func TestQueries(t *testing.T) {
 		t.Errorf("%d primaries", primaries)
 	}
 	addr := g.nodes[0].opts.Listen
-	if d := askAdmin[proto.QueryDiskInfoResponse](t, addr, proto.CodeQueryDiskInfo, &proto.QueryDiskInfoRequest{AppName: "none"}); d.Err != proto.ErrObjectNotFound {
+	if d := fixture.AskAdmin[proto.QueryDiskInfoResponse](t, addr, proto.CodeQueryDiskInfo, &proto.QueryDiskInfoRequest{AppName: "none"}); d.Err != proto.ErrObjectNotFound {
 		t.Errorf("disks of an unknown table: %+v", d)
 	}
-	if d := askAdmin[proto.QueryReplicaDecreeResponse](t, addr, proto.CodeQueryPNDecree, &proto.QueryReplicaDecreeRequest{PID: proto.GPID{App: 9}}); d.Err != proto.ErrObjectNotFound {
+	if d := fixture.AskAdmin[proto.QueryReplicaDecreeResponse](t, addr, proto.CodeQueryPNDecree, &proto.QueryReplicaDecreeRequest{PID: proto.GPID{App: 9}}); d.Err != proto.ErrObjectNotFound {
 		t.Errorf("decree of an unknown replica: %+v", d)
 	}
-	cl := dialNode(t, addr)
-	if r := cl.call(proto.CodeQueryDiskInfo, proto.GPID{}, 0, func(b []byte) []byte { return append(b, 0xff, 1) }); r.Code() != proto.ErrInvalidParameters {
+	cl := fixture.DialNode(t, addr)
+	if r := cl.Call(proto.CodeQueryDiskInfo, proto.GPID{}, 0, func(b []byte) []byte { return append(b, 0xff, 1) }); r.Code() != proto.ErrInvalidParameters {
 		t.Errorf("arguments that do not decode: %v", r.Code())
 	}
 }
@@ -94,10 +95,10 @@ func TestQueries(t *testing.T) {
 func TestDetectHotkey(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	ask := func(typ proto.HotkeyType, action proto.DetectAction) (code proto.ErrCode, hint, key string) {
 		t.Helper()
-		r := askAdmin[proto.DetectHotkeyResponse](t, c.opts.Listen, proto.CodeDetectHotkey, &proto.DetectHotkeyRequest{Type: typ, Action: action, PID: only})
+		r := fixture.AskAdmin[proto.DetectHotkeyResponse](t, c.Opts.Listen, proto.CodeDetectHotkey, &proto.DetectHotkeyRequest{Type: typ, Action: action, PID: only})
 		if r.ErrHint != nil {
 			hint = *r.ErrHint
 		}
@@ -120,7 +121,7 @@ func TestDetectHotkey(t *testing.T) {
 	want(write, proto.DetectStart, proto.ErrOK, "starting to detect replication::hotkey_type::WRITE hotkey")
 	want(7, proto.DetectStart, proto.ErrInvalidParameters, "invalid hotkey_type")
 	want(read, 7, proto.ErrInvalidParameters, "invalid detect_action")
-	cl := c.dial()
+	cl := c.Dial()
 	hot := "hot\n\x01"
 	var key string
 	testenv.Eventually(t, "the key is found", func() bool {
@@ -129,13 +130,13 @@ func TestDetectHotkey(t *testing.T) {
 			if i%2 == 0 {
 				k = hot
 			}
-			_, h := partOf(1, 1, k)
-			cl.add(proto.CodeGet, only, h, keyArgs(k, ""))
-			cl.add(proto.CodePut, only, h, putArgs(fmt.Sprint("even", i), "", "v"))
+			_, h := fixture.PartOf(1, 1, k)
+			cl.Add(proto.CodeGet, only, h, fixture.KeyArgs(k, ""))
+			cl.Add(proto.CodePut, only, h, fixture.PutArgs(fmt.Sprint("even", i), "", "v"))
 		}
-		cl.flush()
+		cl.Flush()
 		for range 800 {
-			cl.recv()
+			cl.Recv()
 		}
 		var code proto.ErrCode
 		code, _, key = ask(read, proto.DetectQuery)
@@ -151,7 +152,7 @@ func TestDetectHotkey(t *testing.T) {
 	want(read, proto.DetectQuery, proto.ErrBusy, "Can't get hotkey now, now state: hotkey_collector_state::STOPPED")
 	// Some clients name the replica in the header, too.
 	for _, g := range []proto.GPID{only, {App: 9}} {
-		reply := cl.call(proto.CodeDetectHotkey, g, 0, func(b []byte) []byte {
+		reply := cl.Call(proto.CodeDetectHotkey, g, 0, func(b []byte) []byte {
 			return proto.AppendArgs(b, &proto.DetectHotkeyRequest{Action: proto.DetectStop, PID: g}, 1)
 		})
 		var answer proto.DetectHotkeyResponse
@@ -159,7 +160,7 @@ func TestDetectHotkey(t *testing.T) {
 			t.Errorf("asked by the header: %v, %+v, %v", reply.Code(), answer, err)
 		}
 	}
-	r := askAdmin[proto.DetectHotkeyResponse](t, c.opts.Listen, proto.CodeDetectHotkey, &proto.DetectHotkeyRequest{PID: proto.GPID{App: 9}})
+	r := fixture.AskAdmin[proto.DetectHotkeyResponse](t, c.Opts.Listen, proto.CodeDetectHotkey, &proto.DetectHotkeyRequest{PID: proto.GPID{App: 9}})
 	if r.Err != proto.ErrObjectNotFound {
 		t.Errorf("of an unknown replica: %v", r.Err)
 	}
@@ -169,13 +170,13 @@ func TestDetectHotkey(t *testing.T) {
 func TestAddNewDisk(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, quickStatus)
-	c.table(1, 2, nil)
+	c.Table(1, 2, nil)
 	fresh, used := filepath.Join(t.TempDir(), "new"), t.TempDir()
 	if err := os.WriteFile(filepath.Join(used, "file"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	add := func(text string) (proto.ErrCode, string) {
-		r := askAdmin[proto.AddNewDiskResponse](t, c.opts.Listen, proto.CodeAddNewDisk, &proto.AddNewDiskRequest{DiskStr: text})
+		r := fixture.AskAdmin[proto.AddNewDiskResponse](t, c.Opts.Listen, proto.CodeAddNewDisk, &proto.AddNewDiskRequest{DiskStr: text})
 		if r.ErrHint == nil {
 			return r.Err, ""
 		}
@@ -190,7 +191,7 @@ func TestAddNewDisk(t *testing.T) {
 		{"/x", proto.ErrInvalidParameters, "invalid str(/x), err_msg: invalid data_dir item(/x) in config"},
 		{"a:b", proto.ErrInvalidParameters, "invalid str(a:b), err_msg: invalid data_dir item(a:b) in config"},
 		{"disk1:" + fresh, proto.ErrNodeAlreadyExist, "data_dir(" + fresh + ") tag(disk1) already exist"},
-		{"new:" + c.dir, proto.ErrNodeAlreadyExist, "data_dir(" + c.dir + ") tag(new) already exist"},
+		{"new:" + c.Dir, proto.ErrNodeAlreadyExist, "data_dir(" + c.Dir + ") tag(new) already exist"},
 		{"new:" + used, proto.ErrDirNotEmpty, "Disk(" + used + ") directory is not empty"},
 		{"new:" + filepath.Join(used, "file", "below"), proto.ErrFileOperationFailed, ""},
 	} {
@@ -202,30 +203,30 @@ func TestAddNewDisk(t *testing.T) {
 		t.Fatalf("%v, %s", code, hint)
 	}
 	testenv.Eventually(t, "meta is told", func() bool {
-		s := c.meta.status(c.node.id)
+		s := status(c.Meta, c.Node.id)
 		return len(s.Disks) == 2 && s.Disks[1].Tag == "new" && s.Disks[1].CapacityMB > 0
 	})
-	c.table(2, 2, nil)
+	c.Table(2, 2, nil)
 	tags := map[string]int{}
 	for i := range int32(2) {
-		tags[onPartition(c.node, proto.GPID{App: 2, Part: i}, func(p *partition) string { return p.dir.Tag })]++
+		tags[onPartition(c.Node, proto.GPID{App: 2, Part: i}, func(p *partition) string { return p.dir.Tag })]++
 	}
 	if tags["new"] == 0 {
 		t.Errorf("new replicas are on %v", tags)
 	}
-	fill(c.dial(), 2, 2, 20, "v")
-	c.opts.DataDirs = append(c.opts.DataDirs, datadir.Spec{Tag: "new", Path: fresh})
-	c.stop()
-	o := testOptions(t, c.dir, 2, c.opts.Metas...)
-	c.opts.Listen, c.opts.ShardPort = o.Listen, o.ShardPort
-	c.start()
-	c.served(2, 2)
-	checkFill(c.dial(), 2, 2, 20, "v")
+	fixture.Fill(c.Dial(), 2, 2, 20, "v")
+	c.Opts.DataDirs = append(c.Opts.DataDirs, datadir.Spec{Tag: "new", Path: fresh})
+	c.Stop()
+	o := NodeOptions(t, c.Dir, 2, c.Opts.Metas...)
+	c.Opts.Listen, c.Opts.ShardPort = o.Listen, o.ShardPort
+	c.Start()
+	c.Served(2, 2)
+	fixture.CheckFill(c.Dial(), 2, 2, 20, "v")
 }
 
 // migrate asks a node to move a replica.
 func (m *groupNode) migrate(from, to string) (proto.ErrCode, string) {
-	r := askAdmin[proto.ReplicaDiskMigrateResponse](m.group.t, m.opts.Listen, proto.CodeReplicaDiskMigrate,
+	r := fixture.AskAdmin[proto.ReplicaDiskMigrateResponse](m.group.t, m.opts.Listen, proto.CodeReplicaDiskMigrate,
 		&proto.ReplicaDiskMigrateRequest{PID: part0, OriginDisk: from, TargetDisk: to})
 	if r.Hint == nil {
 		return r.Err, ""
@@ -240,7 +241,7 @@ func TestMigrateBetweenDisks(t *testing.T) {
 		o.DataDirs = append(o.DataDirs, datadir.Spec{Tag: "other", Path: t.TempDir()})
 		o.LogDir = o.DataDirs[0].Path
 	})
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	l := g.load(1, 1, 2)
 	l.more(g, 200)
@@ -262,7 +263,7 @@ func TestMigrateBetweenDisks(t *testing.T) {
 			t.Errorf("from %s to %s: %v, %q", bad.from, bad.to, code, hint)
 		}
 	}
-	ballot := g.meta.config(part0).Ballot
+	ballot := g.meta.Config(part0).Ballot
 	for round := range 2 {
 		if code, hint := m.migrate(from, to); code != proto.ErrOK {
 			t.Fatalf("round %d: %v, %s", round, code, hint)
@@ -273,7 +274,7 @@ func TestMigrateBetweenDisks(t *testing.T) {
 		l.more(g, 200)
 		from, to = to, from
 	}
-	if now := g.meta.config(part0).Ballot; now != ballot {
+	if now := g.meta.Config(part0).Ballot; now != ballot {
 		t.Errorf("the group changed from ballot %d to %d", ballot, now)
 	}
 	if n := onPartition(m.node, part0, func(p *partition) int { return p.assigned.recorded.Moved }); n != 2 {
@@ -320,7 +321,7 @@ func TestMigrationThatFails(t *testing.T) {
 		o.DataDirs = append(o.DataDirs, datadir.Spec{Tag: "other", Path: filepath.Join(other, filepath.Base(o.DataDirs[0].Path))})
 		o.LogDir = o.DataDirs[0].Path
 	})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	c := g.client()
 	if err := c.put(1, 1, "k", "v"); err != nil {
@@ -364,11 +365,11 @@ func TestMigrationThatFails(t *testing.T) {
 func TestDataVersionOfSecondaries(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1})
-	g.meta.groupTable(1, 2, 2)
+	g.meta.GroupTable(1, 2, 2)
 	g.full(1, 2, 2)
 	for _, m := range g.nodes {
 		testenv.Eventually(t, "the page lists both replicas", func() bool {
-			_, body := pageOf(t, m.opts.Listen, "/replica/data_version?app_id=1")
+			_, body := fixture.PageOf(t, m.opts.Listen, "/replica/data_version?app_id=1")
 			return body == `{"0":{"data_version":"1"},"1":{"data_version":"1"}}`+"\n"
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/observability/readiness"
 	"pegasus/shard/internal/redis/redisport"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // awaitState waits until /ready, the metric and PING all report a state.
@@ -20,11 +21,11 @@ func awaitState(t *testing.T, o *Options, state readiness.State, pingCode string
 		wantStatus, wantGauge = 200, 1
 	}
 	testenv.Succeeds(t, state.String(), func() error {
-		if status, body := pageOf(t, o.Listen, "/ready"); status != wantStatus || body != state.String()+"\n" {
+		if status, body := fixture.PageOf(t, o.Listen, "/ready"); status != wantStatus || body != state.String()+"\n" {
 			return fmt.Errorf("/ready answers %d %q", status, body)
 		}
-		_, metrics := pageOf(t, o.Listen, "/metrics")
-		if gauge, ok := sample(metrics, "pegasus_ready"); !ok || gauge != wantGauge {
+		_, metrics := fixture.PageOf(t, o.Listen, "/metrics")
+		if gauge, ok := fixture.Sample(metrics, "pegasus_ready"); !ok || gauge != wantGauge {
 			return fmt.Errorf("pegasus_ready is %v, exported: %v", gauge, ok)
 		}
 		c := redistest.Dial(t, o.Redis.Listen)
@@ -38,21 +39,21 @@ func awaitState(t *testing.T, o *Options, state readiness.State, pingCode string
 
 func TestServerIsNotReadyBeforeItJoinsOrWhileItStops(t *testing.T) {
 	t.Parallel()
-	meta := newFakeMeta(t)
-	meta.with(func() { meta.cluster = "other" })
-	o := testOptions(t, t.TempDir(), 2, meta.addr())
-	withRedisPort(t)(&o)
+	meta := fixture.NewFakeMeta(t)
+	meta.With(func() { meta.Cluster = "other" })
+	o := NodeOptions(t, t.TempDir(), 2, meta.Addr())
+	WithRedisPort(t)(&o)
 	n, err := Start(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := n.Stop(within(t)); err != nil {
+		if err := n.Stop(fixture.Within(t)); err != nil {
 			t.Error(err)
 		}
 	})
 	awaitState(t, &o, readiness.Joining, "-LOADING ")
-	meta.with(func() { meta.cluster = o.ClusterName })
+	meta.With(func() { meta.Cluster = o.ClusterName })
 	awaitState(t, &o, readiness.Ready, "+PONG")
 	n.endLife() // the first step of Stop
 	awaitState(t, &o, readiness.Stopping, "-MASTERDOWN ")
@@ -67,7 +68,7 @@ func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newGroup(t, []int{2, 1, 1}, withRedisPort(t), size)
+			g := newGroup(t, []int{2, 1, 1}, WithRedisPort(t), size)
 			server := g.nodes[0]
 			awaitState(t, &server.opts, readiness.Ready, "+PONG")
 			testenv.Eventually(t, "the servers know each other", func() bool {
@@ -78,7 +79,7 @@ func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
 				return known == 6
 			})
 			client := redistest.Dial(t, server.opts.Redis.Listen)
-			g.meta.close()
+			g.meta.Close()
 			// A server asks for more witnesses only while none answers, so one peer may be all.
 			testenv.Eventually(t, "a peer answers", func() bool {
 				answering := 0

@@ -10,6 +10,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/redis/reaper"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // reaperRig is a primary whose cluster time the test sets.
@@ -38,7 +39,7 @@ func (r *reaperRig) setTime(offset time.Duration, status proto.ClockStatus) {
 // addStream writes a key that only the reaper removes.
 func (r *reaperRig) addStream(name, milliseconds string) {
 	for _, words := range [][]string{{"xadd", name, "*", "f", "v"}, {"pexpire", name, milliseconds}} {
-		r.turn(func() { r.request(proto.CodeRedisWrite, solo1, redisArgs(name, words...)) })
+		r.turn(func() { r.request(proto.CodeRedisWrite, solo1, fixture.RedisArgs(name, words...)) })
 		r.finish()
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // increment is an INCR by one that has an ID, and its original reply.
@@ -26,7 +27,7 @@ type increment struct {
 	reply proto.IncrResponse
 }
 
-func (w *increment) args(b []byte) []byte { return incrArgs(w.key, "s", 1)(w.id.Append(b)) }
+func (w *increment) args(b []byte) []byte { return fixture.IncrArgs(w.key, "s", 1)(w.id.Append(b)) }
 
 // caller sends a request to the primary of a partition.
 type caller func(code proto.Code, g proto.GPID, hash uint64, args func([]byte) []byte) proto.Reply
@@ -49,7 +50,7 @@ func (g *group) caller() caller {
 func newIncrement(t *testing.T, call caller, client uint64, key string) *increment {
 	t.Helper()
 	w := &increment{key: key, id: proto.WriteID{Client: client, Seq: 1, Issued: time.Now().UnixMicro()}}
-	g, hash := partOf(1, 1, key)
+	g, hash := fixture.PartOf(1, 1, key)
 	r := call(proto.CodeIncr, g, hash, w.args)
 	if r.Code() != proto.ErrOK || w.reply.DecodeResult(r.Body) != nil {
 		t.Fatalf("incr %s: %v, %q", key, r.Code(), r.Body)
@@ -61,7 +62,7 @@ func newIncrement(t *testing.T, call caller, client uint64, key string) *increme
 // repeat sends the write again, and checks the reply and that the counter is still 1.
 func (w *increment) repeat(t *testing.T, call caller, partitions int32, want proto.ErrCode) {
 	t.Helper()
-	g, hash := partOf(1, partitions, w.key)
+	g, hash := fixture.PartOf(1, partitions, w.key)
 	var got proto.IncrResponse
 	switch r := call(proto.CodeIncr, g, hash, w.args); {
 	case r.Code() != want:
@@ -71,7 +72,7 @@ func (w *increment) repeat(t *testing.T, call caller, partitions int32, want pro
 		t.Errorf("the repeat for %s got %+v, the original %+v", w.key, got, w.reply)
 	}
 	var m proto.ReadResponse
-	if err := m.DecodeResult(call(proto.CodeGet, g, hash, keyArgs(w.key, "s")).Body); err != nil || string(m.Value) != "1" {
+	if err := m.DecodeResult(call(proto.CodeGet, g, hash, fixture.KeyArgs(w.key, "s")).Body); err != nil || string(m.Value) != "1" {
 		t.Errorf("%s is %q, %v; want 1", w.key, m.Value, err)
 	}
 }
@@ -80,11 +81,11 @@ func (w *increment) repeat(t *testing.T, call caller, partitions int32, want pro
 func (g *group) handOver(p proto.GPID, to *groupNode) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "the primary hands over", func() bool {
-		return get(g.meta, func() bool {
-			c := g.meta.parts[p]
+		return fixture.Get(g.meta, func() bool {
+			c := g.meta.Parts[p]
 			if c.Primary != to.id {
-				g.meta.group.sessions[c.Primary].send(proto.PeerProposal, &proto.Proposal{
-					App: g.meta.apps[p.App], Config: c, Type: proto.CTUpgradeToPrimary, Node: to.id, Settings: g.meta.group.settings[p.App],
+				g.meta.Group.Sessions[c.Primary].Send(proto.PeerProposal, &proto.Proposal{
+					App: g.meta.Apps[p.App], Config: c, Type: proto.CTUpgradeToPrimary, Node: to.id, Settings: g.meta.Group.Settings[p.App],
 				})
 			}
 			return c.Primary == to.id
@@ -117,7 +118,7 @@ func TestReceiptsSurviveAChangeOfPrimaryAndAMove(t *testing.T) {
 		o.DataDirs = append(o.DataDirs, datadir.Spec{Tag: "other", Path: t.TempDir()})
 		o.LogDir = o.DataDirs[0].Path
 	})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	call := g.caller()
 	w := newIncrement(t, call, 1, "n")
@@ -143,8 +144,8 @@ func TestReceiptsSurviveAChangeOfPrimaryAndAMove(t *testing.T) {
 func TestReceiptsSurviveACopyByCheckpoint(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1}, smallLog, noFailover, func(o *Options) { o.Encrypt = true })
-	g.meta.groupTable(1, 1, 2)
-	g.meta.with(func() { g.meta.group.settings[1] = proto.TableSettings{AppID: 1, MinReplicas: 1} })
+	g.meta.GroupTable(1, 1, 2)
+	g.meta.With(func() { g.meta.Group.Settings[1] = proto.TableSettings{AppID: 1, MinReplicas: 1} })
 	g.full(1, 1, 1)
 	call := g.caller()
 	w := newIncrement(t, call, 1, "n")
@@ -166,13 +167,13 @@ func TestReceiptsSurviveACopyByCheckpoint(t *testing.T) {
 func TestReceiptsSurviveASplitOnEveryMember(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{2, 1}, noFailover)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	call := g.caller()
 	halves := map[proto.GPID]*increment{}
 	for i := 1; len(halves) < 2; i++ {
 		key := fmt.Sprint("n", i)
-		if half, _ := partOf(1, 2, key); halves[half] == nil {
+		if half, _ := fixture.PartOf(1, 2, key); halves[half] == nil {
 			halves[half] = newIncrement(t, call, uint64(i), key)
 		}
 	}
@@ -188,21 +189,21 @@ func TestReceiptsSurviveASplitOnEveryMember(t *testing.T) {
 // split splits table 1, which has one partition.
 func (g *group) split() {
 	g.t.Helper()
-	g.meta.with(func() {
-		app, c := g.meta.apps[1], g.meta.parts[part0]
+	g.meta.With(func() {
+		app, c := g.meta.Apps[1], g.meta.Parts[part0]
 		app.PartitionCount, app.InitPartitionCount, c.Partitions = 2, 1, 1
-		g.meta.apps[1], g.meta.parts[part0] = app, c
-		for s := range g.meta.greetedSessions {
-			s.send(proto.PeerAssign, &proto.Assignments{Revision: 1, Partitions: []proto.PartitionConfig{c}})
-			s.send(proto.PeerAssign, &proto.Assignments{Revision: 1, Apps: []proto.AppInfo{app}})
+		g.meta.Apps[1], g.meta.Parts[part0] = app, c
+		for s := range g.meta.GreetedSessions {
+			s.Send(proto.PeerAssign, &proto.Assignments{Revision: 1, Partitions: []proto.PartitionConfig{c}})
+			s.Send(proto.PeerAssign, &proto.Assignments{Revision: 1, Apps: []proto.AppInfo{app}})
 		}
 	})
 	testenv.Eventually(g.t, "the child is registered", func() bool {
-		return get(g.meta, func() bool {
-			c := g.meta.parts[part0]
+		return fixture.Get(g.meta, func() bool {
+			c := g.meta.Parts[part0]
 			if c.Partitions == 1 {
-				g.meta.group.sessions[c.Primary].send(proto.PeerProposal, &proto.Proposal{
-					App: g.meta.apps[1], Config: c, Type: proto.CTRegisterChild, Node: c.Primary, Settings: g.meta.group.settings[1],
+				g.meta.Group.Sessions[c.Primary].Send(proto.PeerProposal, &proto.Proposal{
+					App: g.meta.Apps[1], Config: c, Type: proto.CTRegisterChild, Node: c.Primary, Settings: g.meta.Group.Settings[1],
 				})
 			}
 			return c.Partitions == 2
@@ -214,36 +215,36 @@ func (g *group) split() {
 func TestReceiptsSurviveRestartsAndReopening(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	c.table(2, 1, nil)
-	c.dial().put(2, 1, "without", "an ID", "v")
-	w := newIncrement(t, c.dial().call, 1, "n")
-	addClients(c.node)
+	c.Table(1, 1, nil)
+	c.Table(2, 1, nil)
+	c.Dial().Put(2, 1, "without", "an ID", "v")
+	w := newIncrement(t, c.Dial().Call, 1, "n")
+	addClients(c.Node)
 	for shards := 2; shards <= 3; shards++ {
-		c.stop()
-		if files := receiptFiles(t, c.dir); len(files) != 2 {
+		c.Stop()
+		if files := receiptFiles(t, c.Dir); len(files) != 2 {
 			t.Errorf("snapshots %q; want one also for table 2, whose horizon would rise without it", files)
 		}
 		c.startAgain(shards)
-		w.repeat(t, c.dial().call, 1, proto.ErrOK)
+		w.repeat(t, c.Dial().Call, 1, proto.ErrOK)
 	}
-	c.meta.setStatus(1, proto.AppDropped)
+	c.Meta.SetStatus(1, proto.AppDropped)
 	testenv.Eventually(t, "the replica is closed", func() bool {
-		return onPartition(c.node, part0, func(p *partition) bool { return p == nil })
+		return onPartition(c.Node, part0, func(p *partition) bool { return p == nil })
 	})
-	c.meta.setStatus(1, proto.AppAvailable)
-	c.served(1, 1)
-	w.repeat(t, c.dial().call, 1, proto.ErrOK)
-	newIncrement(t, c.dial().call, 2, "later") // the horizon has not been raised
+	c.Meta.SetStatus(1, proto.AppAvailable)
+	c.Served(1, 1)
+	w.repeat(t, c.Dial().Call, 1, proto.ErrOK)
+	newIncrement(t, c.Dial().Call, 2, "later") // the horizon has not been raised
 }
 
 // startAgain starts a stopped node on other ports, and waits until it serves table 1.
 func (c *cluster) startAgain(shards int) {
-	c.t.Helper()
-	base := heldport.Take(c.t, shards+1)
-	c.opts.Listen, c.opts.ShardPort, c.opts.Shards = fmt.Sprint("127.0.0.1:", base), base+1, shards
-	c.start()
-	c.served(1, 1)
+	c.T.Helper()
+	base := heldport.Take(c.T, shards+1)
+	c.Opts.Listen, c.Opts.ShardPort, c.Opts.Shards = fmt.Sprint("127.0.0.1:", base), base+1, shards
+	c.Start()
+	c.Served(1, 1)
 }
 
 func TestRepeatExpiresWithoutAValidSnapshot(t *testing.T) {
@@ -263,22 +264,22 @@ func TestRepeatExpiresWithoutAValidSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 1)
-			c.table(1, 1, nil)
-			newIncrement(t, c.dial().call, 1, "earlier")
-			c.stop()
-			file := receiptFiles(t, c.dir)[0]
+			c.Table(1, 1, nil)
+			newIncrement(t, c.Dial().Call, 1, "earlier")
+			c.Stop()
+			file := receiptFiles(t, c.Dir)[0]
 			older, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
 			c.startAgain(1)
-			w := newIncrement(t, c.dial().call, 2, "n")
-			c.stop()
+			w := newIncrement(t, c.Dial().Call, 2, "n")
+			c.Stop()
 			if err := spoil(file, older); err != nil {
 				t.Fatal(err)
 			}
 			c.startAgain(1)
-			w.repeat(t, c.dial().call, 1, proto.ErrExpired)
+			w.repeat(t, c.Dial().Call, 1, proto.ErrExpired)
 		})
 	}
 }
@@ -286,32 +287,32 @@ func TestRepeatExpiresWithoutAValidSnapshot(t *testing.T) {
 func TestReceiptsSurviveACrashAsFarAsTheLogReaches(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	saved := newIncrement(t, c.dial().call, 1, "in the snapshot")
-	c.stop()
+	c.Table(1, 1, nil)
+	saved := newIncrement(t, c.Dial().Call, 1, "in the snapshot")
+	c.Stop()
 
-	meta, dir := c.meta, c.dir
-	addr, kill := startChild(t, meta, dir, 1)
-	waitServed(t, addr, 1)
-	cl := dialNode(t, addr)
+	meta, dir := c.Meta, c.Dir
+	addr, kill := fixture.StartChild(t, meta, dir, 1)
+	fixture.WaitServed(t, addr, 1)
+	cl := fixture.DialNode(t, addr)
 	// The log shows that the first write was committed; consensus has to decide the last one.
-	writes := []*increment{saved, newIncrement(t, cl.call, 2, "first"), newIncrement(t, cl.call, 3, "last")}
+	writes := []*increment{saved, newIncrement(t, cl.Call, 2, "first"), newIncrement(t, cl.Call, 3, "last")}
 	kill()
 
-	addr, kill = startChild(t, meta, dir, 1)
-	waitServed(t, addr, 1)
+	addr, kill = fixture.StartChild(t, meta, dir, 1)
+	fixture.WaitServed(t, addr, 1)
 	for _, w := range writes {
-		w.repeat(t, dialNode(t, addr).call, 1, proto.ErrOK)
+		w.repeat(t, fixture.DialNode(t, addr).Call, 1, proto.ErrOK)
 	}
 	kill()
 
 	// Another number of shards makes the start flush the store and drop the log.
-	addr, kill = startChild(t, meta, dir, 2)
-	waitServed(t, addr, 1)
+	addr, kill = fixture.StartChild(t, meta, dir, 2)
+	fixture.WaitServed(t, addr, 1)
 	kill()
-	addr, _ = startChild(t, meta, dir, 2)
-	waitServed(t, addr, 1)
-	writes[1].repeat(t, dialNode(t, addr).call, 1, proto.ErrExpired)
+	addr, _ = fixture.StartChild(t, meta, dir, 2)
+	fixture.WaitServed(t, addr, 1)
+	writes[1].repeat(t, fixture.DialNode(t, addr).Call, 1, proto.ErrExpired)
 }
 
 func TestSavedReceiptsAreEncryptedAndTiedToTheUser(t *testing.T) {
@@ -320,28 +321,28 @@ func TestSavedReceiptsAreEncryptedAndTiedToTheUser(t *testing.T) {
 	for _, encrypt := range []bool{false, true} {
 		t.Run(fmt.Sprint("encrypt=", encrypt), func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 1, guarded(t, access.Required), func(o *Options) { o.Encrypt = encrypt })
-			c.table(1, 1, nil)
-			c.tell(bookOf(t, 1))
-			as := func(user string) *testClient {
-				cl, err := c.enter(user, user)
+			c := newCluster(t, 1, Guarded(t, access.Required), func(o *Options) { o.Encrypt = encrypt })
+			c.Table(1, 1, nil)
+			c.Tell(fixture.BookOf(t, 1))
+			as := func(user string) *fixture.Client {
+				cl, err := c.Enter(user, user)
 				if err != nil {
 					t.Fatal(err)
 				}
 				return cl
 			}
 			cl := as("writer")
-			cl.put(1, 1, "k", "", secret)
+			cl.Put(1, 1, "k", "", secret)
 			id := proto.WriteID{Client: 1, Seq: 1, Issued: time.Now().UnixMicro()}
-			swap := func(cl *testClient) proto.Reply {
-				_, hash := partOf(1, 1, "k")
-				return cl.call(proto.CodeCheckAndSet, part0, hash, func(b []byte) []byte { return casArgs("k", "", secret, "new")(id.Append(b)) })
+			swap := func(cl *fixture.Client) proto.Reply {
+				_, hash := fixture.PartOf(1, 1, "k")
+				return cl.Call(proto.CodeCheckAndSet, part0, hash, func(b []byte) []byte { return fixture.CasArgs("k", "", secret, "new")(id.Append(b)) })
 			}
 			if r := swap(cl); !bytes.Contains(r.Body, []byte(secret)) {
 				t.Fatalf("%v, %q", r.Code(), r.Body)
 			}
-			c.stop()
-			content, err := os.ReadFile(receiptFiles(t, c.dir)[0])
+			c.Stop()
+			content, err := os.ReadFile(receiptFiles(t, c.Dir)[0])
 			if err != nil || bytes.Contains(content, []byte(secret)) == encrypt {
 				t.Errorf("the file has %q, %v", content, err)
 			}
@@ -359,9 +360,9 @@ func TestSavedReceiptsAreEncryptedAndTiedToTheUser(t *testing.T) {
 
 func TestArchivesAndRestoredTablesHaveNoReceipts(t *testing.T) {
 	t.Parallel()
-	root, folder := withFolder(t)
+	root, folder := WithFolder(t)
 	g := newGroup(t, []int{1}, noFailover, folder, func(o *Options) { o.Backup.ArchiveEvery = 50 * time.Millisecond })
-	g.meta.groupTable(1, 1, 1, map[string]string{"backup.archive": "folder"})
+	g.meta.GroupTable(1, 1, 1, map[string]string{"backup.archive": "folder"})
 	g.full(1, 1, 1)
 	call := g.caller()
 	before := newIncrement(t, call, 1, "before")
@@ -369,8 +370,8 @@ func TestArchivesAndRestoredTablesHaveNoReceipts(t *testing.T) {
 	after := newIncrement(t, call, 2, "after")
 	// A repeat is replicated even if it changes nothing: its mutation has a receipt and no records.
 	id := proto.WriteID{Client: 3, Seq: 1, Issued: time.Now().UnixMicro(), Repeat: true}
-	_, hash := partOf(1, 1, "k")
-	if r := call(proto.CodeCheckAndSet, part0, hash, func(b []byte) []byte { return casArgs("k", "", "absent", "v")(id.Append(b)) }); r.Code() != proto.ErrOK {
+	_, hash := fixture.PartOf(1, 1, "k")
+	if r := call(proto.CodeCheckAndSet, part0, hash, func(b []byte) []byte { return fixture.CasArgs("k", "", "absent", "v")(id.Append(b)) }); r.Code() != proto.ErrOK {
 		t.Fatal(r.Code())
 	}
 	moment := time.UnixMicro(onPartition(g.nodes[0].node, part0, (*partition).Timestamp) + 1)
@@ -403,7 +404,7 @@ func TestArchivesAndRestoredTablesHaveNoReceipts(t *testing.T) {
 		t.Error(err)
 	}
 
-	g.meta.groupTable(2, 1, 1, restoreEnvs(1, 1, 1000, map[string]string{"restore.time": fmt.Sprint(moment.UnixMicro())}))
+	g.meta.GroupTable(2, 1, 1, restoreEnvs(1, 1, 1000, map[string]string{"restore.time": fmt.Sprint(moment.UnixMicro())}))
 	g.full(2, 1, 1)
 	restored := func(code proto.Code, _ proto.GPID, hash uint64, args func([]byte) []byte) proto.Reply {
 		return call(code, proto.GPID{App: 2}, hash, args)
@@ -415,21 +416,21 @@ func TestArchivesAndRestoredTablesHaveNoReceipts(t *testing.T) {
 func TestReceiptMetrics(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	call := c.dial().call
+	c.Table(1, 1, nil)
+	call := c.Dial().Call
 	w := newIncrement(t, call, 1, "n")
 	w.repeat(t, call, 1, proto.ErrOK)
 	w.id.Seq, w.id.Issued = 2, time.Now().Add(time.Hour).UnixMicro()
 	w.repeat(t, call, 1, proto.ErrExpired)
 	value := func(name string) float64 {
-		_, text := c.page("/metrics")
-		v, _ := sample(text, "pegasus_"+name+`{shard="0"}`)
+		_, text := c.Page("/metrics")
+		v, _ := fixture.Sample(text, "pegasus_"+name+`{shard="0"}`)
 		return v
 	}
 	testenv.Eventually(t, "the metrics show the receipt and both repeats", func() bool {
 		return value("writes_expired_total") == 1 && value("writes_repeats_answered_total") == 1 &&
 			value("receipts_clients") == 1 && value("receipts_bytes") > 0
 	})
-	c.meta.setStatus(1, proto.AppDropped)
+	c.Meta.SetStatus(1, proto.AppDropped)
 	testenv.Eventually(t, "closing the replica frees its receipts", func() bool { return value("receipts_bytes") == 0 })
 }

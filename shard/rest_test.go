@@ -54,16 +54,16 @@ func residentBytes(b *testing.B) float64 {
 func BenchmarkReplicasAtRest(b *testing.B) {
 	const tables, partitions, replicas = 10, 100, 1000
 	c := newCluster(b, 1, usualIntervals)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	cpu := func() time.Duration { return cpuClock(b, unix.CLOCK_PROCESS_CPUTIME_ID) }
 	without := shareOfCore(5, cpu)
 	memory, before := residentBytes(b), cpu()
 	for id := range int32(tables) {
-		c.meta.table(2+id, partitions, nil)
-		for !onPartition(c.node, proto.GPID{App: 2 + id, Part: partitions - 1}, func(p *partition) bool { return p != nil && p.mayRead(false) }) {
+		c.Meta.Table(2+id, partitions, nil)
+		for !onPartition(c.Node, proto.GPID{App: 2 + id, Part: partitions - 1}, func(p *partition) bool { return p != nil && p.mayRead(false) }) {
 			time.Sleep(time.Second) // to ask more often would count as the server's work
 		}
-		c.served(2+id, partitions)
+		c.Served(2+id, partitions)
 	}
 	making := cpu() - before
 	shareOfCore(30, cpu) // a server that has just started collects its figures ten times as often
@@ -105,10 +105,10 @@ func BenchmarkLeasesAtRest(b *testing.B) {
 				}
 			}
 			others := all[:size.neighbours]
-			c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 1, Nodes: all})
+			c.Meta.Push(proto.PeerAssign, &proto.Assignments{Revision: 1, Nodes: all})
 			held := func() (n int) {
 				for _, o := range others {
-					if c.node.leases.Until(o.Node) > c.node.shards[0].clock() {
+					if c.Node.leases.Until(o.Node) > c.Node.shards[0].clock() {
 						n++
 					}
 				}
@@ -119,7 +119,7 @@ func BenchmarkLeasesAtRest(b *testing.B) {
 				last = held()
 			}
 			cpu := func() (d time.Duration) {
-				onShard(c.node, 0, func(*Shard) { d = cpuClock(b, unix.CLOCK_THREAD_CPUTIME_ID) })
+				onShard(c.Node, 0, func(*Shard) { d = cpuClock(b, unix.CLOCK_THREAD_CPUTIME_ID) })
 				return d
 			}
 			share := 0.0
@@ -141,12 +141,12 @@ func playLeases(b *testing.B, c *cluster, id proto.NodeID, timing consensus.Timi
 	if err != nil {
 		b.Fatal(err)
 	}
-	to, err := net.Dial("tcp", c.opts.Listen)
+	to, err := net.Dial("tcp", c.Opts.Listen)
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { listener.Close(); to.Close() })
-	started, node := time.Now(), c.node.id
+	started, node := time.Now(), c.Node.id
 	now := func() int64 { return int64(time.Hour + time.Since(started)) }
 	var mu sync.Mutex
 	keeper := consensus.NewLeases(id, 1, timing, now())
@@ -159,7 +159,7 @@ func playLeases(b *testing.B, c *cluster, id proto.NodeID, timing consensus.Timi
 	_, _ = to.Write(frame(nil, proto.PeerIntro, proto.Marshal(nil, &proto.NodeIntro{Node: id, Incarnation: 1})))
 	ended := b.Context().Done()
 	go func() {
-		period := c.opts.Timing.Beacon / consensus.BeaconCalls
+		period := c.Opts.Timing.Beacon / consensus.BeaconCalls
 		for wait := time.NewTimer(rand.N(period)); ; wait.Reset(period) {
 			select {
 			case <-ended:

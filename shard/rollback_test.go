@@ -12,13 +12,14 @@ import (
 	"pegasus/shard/internal/request/tableenv"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/recovery"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // rolledBackGroup stops a group of two and restores one server to the time before its last ten
 // writes, whose keys begin with "late".
 func rolledBackGroup(t *testing.T, role func(*group, proto.GPID) *groupNode) (g *group, restored, intact *groupNode) {
 	g = newGroup(t, []int{1, 1}, noFailover)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	g.write("early")
 	restored, intact = role(g, part0), g.nodes[0]
@@ -26,12 +27,12 @@ func rolledBackGroup(t *testing.T, role func(*group, proto.GPID) *groupNode) (g 
 		intact = g.nodes[1]
 	}
 	g.same(1, 1)
-	image := copyDir(t, restored.dir)
+	image := fixture.CopyDir(t, restored.dir)
 	g.write("late")
 	g.same(1, 1)
-	g.meta.with(func() { g.meta.holdAcks = true }) // neither is removed while they stop
+	g.meta.With(func() { g.meta.HoldAcks = true }) // neither is removed while they stop
 	stopTogether(restored, intact)
-	g.meta.with(func() { g.meta.holdAcks = false })
+	g.meta.With(func() { g.meta.HoldAcks = false })
 	if err := errors.Join(os.RemoveAll(restored.dir), os.Rename(image, restored.dir)); err != nil {
 		t.Fatal(err)
 	}

@@ -11,13 +11,14 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // read gets a record in a turn of its own; absent ones are "-".
 func (s *solo) read(key string) string {
 	s.t.Helper()
 	var seq int32
-	s.turn(func() { seq = s.request(proto.CodeGet, solo1, keyArgs(key, "")) })
+	s.turn(func() { seq = s.request(proto.CodeGet, solo1, fixture.KeyArgs(key, "")) })
 	var r proto.ReadResponse
 	reply, ok := s.replies[seq]
 	if !ok {
@@ -48,7 +49,7 @@ func (s *solo) describe(p *partition, envs map[string]string) {
 // compactAway deletes a record as a compaction does: the store changes, and the loop is not told.
 func (s *solo) compactAway(store engine.Store, key string) {
 	var b engine.BatchBuilder
-	b.Delete(rawKey(key, ""))
+	b.Delete(fixture.RawKey(key, ""))
 	s.do(func() {
 		if err := store.Apply(store.AppliedDecree()+1, b.Bytes()); err != nil {
 			s.t.Error(err)
@@ -72,13 +73,13 @@ func TestRowsFollowWrites(t *testing.T) {
 			s.finish()
 		case 1:
 			delete(want, key)
-			s.turn(func() { s.request(proto.CodeRemove, solo1, keyArgs(key, "")) })
+			s.turn(func() { s.request(proto.CodeRemove, solo1, fixture.KeyArgs(key, "")) })
 			s.finish()
 		case 2:
 			want["counter"] = fmt.Sprint(i)
 			s.turn(func() {
-				s.request(proto.CodeRemove, solo1, keyArgs("counter", ""))
-				s.request(proto.CodeIncr, solo1, incrArgs("counter", "", int64(i)))
+				s.request(proto.CodeRemove, solo1, fixture.KeyArgs("counter", ""))
+				s.request(proto.CodeIncr, solo1, fixture.IncrArgs("counter", "", int64(i)))
 			})
 			s.finish()
 			key = "counter"
@@ -110,7 +111,7 @@ func TestRowsOfATurn(t *testing.T) {
 	seqs := make([]int32, len(keys))
 	s.turn(func() {
 		for i, key := range keys {
-			seqs[i] = s.request(proto.CodeGet, solo1, keyArgs(key, ""))
+			seqs[i] = s.request(proto.CodeGet, solo1, fixture.KeyArgs(key, ""))
 		}
 	})
 	for i, key := range keys {
@@ -136,7 +137,7 @@ func TestRowsExpire(t *testing.T) {
 	p := s.open(solo1, mem.New(mem.Options{}))
 	var expires uint32
 	s.do(func() { expires = p.FreshEnv().NowEpoch + 4 })
-	m := proto.PutRequest{Key: rawKey("k", ""), Value: []byte("v"), Expire: int32(expires)}
+	m := proto.PutRequest{Key: fixture.RawKey("k", ""), Value: []byte("v"), Expire: int32(expires)}
 	s.turn(func() { s.request(proto.CodePut, solo1, m.AppendArgs) })
 	s.finish()
 	testenv.Eventually(t, "the record to expire", func() bool { return s.read("k") == "-" })

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // tightLog has room for six segments, so that half of it is soon in use.
@@ -26,22 +27,22 @@ func tightLog(o *Options) {
 // flood writes so much to partition 1 of a table of two that the log would be full several times.
 // Writes that are refused because the log has no room at the moment, or because a restarted primary
 // takes a new ballot, are written again.
-func flood(cl *testClient, round int) {
-	cl.t.Helper()
+func flood(cl *fixture.Client, round int) {
+	cl.T.Helper()
 	value := strings.Repeat("v", 32<<10)
 	for i, done := 0, 0; done < 300; i++ {
 		key := fmt.Sprintf("flood%d-%d", round, i)
-		if g, _ := partOf(1, 2, key); g.Part != 1 {
+		if g, _ := fixture.PartOf(1, 2, key); g.Part != 1 {
 			continue
 		}
 		done++
-		testenv.Eventually(cl.t, "the neighbour takes writes", func() bool {
-			g, hash := partOf(1, 2, key)
-			r := cl.call(proto.CodePut, g, hash, putArgs(key, "", value))
+		testenv.Eventually(cl.T, "the neighbour takes writes", func() bool {
+			g, hash := fixture.PartOf(1, 2, key)
+			r := cl.Call(proto.CodePut, g, hash, fixture.PutArgs(key, "", value))
 			switch r.Code() {
 			case proto.ErrOK, proto.ErrDiskInsufficient, proto.ErrBusy, proto.ErrInvalidState:
 			default:
-				cl.t.Fatalf("put: %s", r.Err)
+				cl.T.Fatalf("put: %s", r.Err)
 			}
 			return r.Code() == proto.ErrOK
 		})
@@ -51,7 +52,7 @@ func flood(cl *testClient, round int) {
 // keysOf are keys of a partition.
 func keysOf(part int32, n int) (keys []string) {
 	for i := 0; len(keys) < n; i++ {
-		if g, _ := partOf(1, 2, fmt.Sprint("kept", i)); g.Part == part {
+		if g, _ := fixture.PartOf(1, 2, fmt.Sprint("kept", i)); g.Part == part {
 			keys = append(keys, fmt.Sprint("kept", i))
 		}
 	}
@@ -63,14 +64,14 @@ func keysOf(part int32, n int) (keys []string) {
 func TestSalvage(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, tightLog)
-	c.table(1, 2, nil)
+	c.Table(1, 2, nil)
 	part := proto.GPID{App: 1, Part: 0}
 	keys := keysOf(0, 200)
-	cl := c.dial()
+	cl := c.Dial()
 	for i, k := range keys {
-		cl.put(1, 2, k, "", fmt.Sprint("value", i))
+		cl.Put(1, 2, k, "", fmt.Sprint("value", i))
 	}
-	file := onPartition(c.node, part, func(p *partition) string {
+	file := onPartition(c.Node, part, func(p *partition) string {
 		p.quarantine("by the test")
 		return p.dir.Salvage()
 	})
@@ -78,22 +79,22 @@ func TestSalvage(t *testing.T) {
 	if _, err := os.Stat(file); err != nil {
 		t.Fatal(err)
 	}
-	if onPartition(c.node, part, func(p *partition) bool { return p.shard.log.Holds(part) }) {
+	if onPartition(c.Node, part, func(p *partition) bool { return p.shard.log.Holds(part) }) {
 		t.Error("the log holds it still")
 	}
 	for range 2 {
-		c.restart(1)
-		c.served(1, 2)
-		cl = c.dial()
+		c.Restart(1)
+		c.Served(1, 2)
+		cl = c.Dial()
 		for i, k := range keys {
-			if v, ok := cl.get(1, 2, k, ""); !ok || v != fmt.Sprint("value", i) {
+			if v, ok := cl.Get(1, 2, k, ""); !ok || v != fmt.Sprint("value", i) {
 				t.Fatalf("%s is %q", k, v)
 			}
 		}
 		if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("the file stays: %v", err)
 		}
-		cl.put(1, 2, keys[0], "", "value0")
+		cl.Put(1, 2, keys[0], "", "value0")
 	}
 }
 
@@ -101,18 +102,18 @@ func TestSalvage(t *testing.T) {
 func TestDamagedSalvage(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, tightLog)
-	c.table(1, 2, nil)
+	c.Table(1, 2, nil)
 	part := proto.GPID{App: 1, Part: 0}
-	cl := c.dial()
+	cl := c.Dial()
 	for _, k := range keysOf(0, 50) {
-		cl.put(1, 2, k, "", "value")
+		cl.Put(1, 2, k, "", "value")
 	}
-	file := onPartition(c.node, part, func(p *partition) string {
+	file := onPartition(c.Node, part, func(p *partition) string {
 		p.quarantine("by the test")
 		return p.dir.Salvage()
 	})
 	flood(cl, 0)
-	c.stop()
+	c.Stop()
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -120,14 +121,14 @@ func TestDamagedSalvage(t *testing.T) {
 	if err := os.WriteFile(file, b[:len(b)/2], 0o644); err != nil {
 		t.Fatal(err)
 	}
-	c.opts = testOptions(t, c.dir, 1, c.opts.Metas...)
-	tightLog(&c.opts)
-	c.start()
-	if why := onPartition(c.node, part, func(p *partition) string { return p.life.Reason() }); !strings.Contains(why, datadir.SalvageFile) {
+	c.Opts = NodeOptions(t, c.Dir, 1, c.Opts.Metas...)
+	tightLog(&c.Opts)
+	c.Start()
+	if why := onPartition(c.Node, part, func(p *partition) string { return p.life.Reason() }); !strings.Contains(why, datadir.SalvageFile) {
 		t.Errorf("failure %q", why)
 	}
 	testenv.Eventually(t, "the neighbour serves", func() bool {
-		return onPartition(c.node, proto.GPID{App: 1, Part: 1}, func(p *partition) bool { return p != nil && p.mayRead(false) })
+		return onPartition(c.Node, proto.GPID{App: 1, Part: 1}, func(p *partition) bool { return p != nil && p.mayRead(false) })
 	})
 }
 
@@ -136,32 +137,32 @@ func TestDamagedSalvage(t *testing.T) {
 func TestOrphanIsKept(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, tightLog)
-	c.table(1, 2, nil)
+	c.Table(1, 2, nil)
 	part := proto.GPID{App: 1, Part: 0}
-	cl := c.dial()
+	cl := c.Dial()
 	for _, k := range keysOf(0, 50) {
-		cl.put(1, 2, k, "", "value")
+		cl.Put(1, 2, k, "", "value")
 	}
-	dir := onPartition(c.node, part, func(p *partition) string {
+	dir := onPartition(c.Node, part, func(p *partition) string {
 		p.quarantine("by the test")
 		return p.dir.Path
 	})
-	c.stop()
+	c.Stop()
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	c.opts = testOptions(t, c.dir, 1, c.opts.Metas...)
-	tightLog(&c.opts)
-	c.start()
+	c.Opts = NodeOptions(t, c.Dir, 1, c.Opts.Metas...)
+	tightLog(&c.Opts)
+	c.Start()
 	kept := func() (is bool) {
-		onShard(c.node, 0, func(sh *Shard) { is = sh.log.Holds(part) })
-		_, err := os.Stat(c.node.disks.StandIn(part).Salvage())
+		onShard(c.Node, 0, func(sh *Shard) { is = sh.log.Holds(part) })
+		_, err := os.Stat(c.Node.disks.StandIn(part).Salvage())
 		return is || err == nil
 	}
 	if !kept() {
 		t.Error("it is lost at the start")
 	}
-	flood(c.dial(), 0)
+	flood(c.Dial(), 0)
 	if !kept() {
 		t.Error("it is lost when the log is full")
 	}

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // occupy blocks the workers of a lane until release is called or the test ends.
@@ -35,12 +36,12 @@ func occupy(t *testing.T, l *lane.Lane, workers int) (release func()) {
 // node has adopted a later ballot.
 func proposeUntil(g *group, adopter *groupNode, change proto.ConfigType, about *groupNode) {
 	g.t.Helper()
-	config := g.meta.config(part0)
+	config := g.meta.Config(part0)
 	testenv.Eventually(g.t, "a new ballot", func() bool {
-		g.meta.with(func() {
-			g.meta.group.frozen = true
-			g.meta.group.sessions[config.Primary].send(proto.PeerProposal, &proto.Proposal{
-				App: g.meta.apps[1], Config: config, Type: change, Node: about.id, Settings: g.meta.group.settings[1],
+		g.meta.With(func() {
+			g.meta.Group.Frozen = true
+			g.meta.Group.Sessions[config.Primary].Send(proto.PeerProposal, &proto.Proposal{
+				App: g.meta.Apps[1], Config: config, Type: change, Node: about.id, Settings: g.meta.Group.Settings[1],
 			})
 		})
 		return onPartition(adopter.node, part0, func(p *partition) bool { return p.replica.Ballot() > config.Ballot })
@@ -62,7 +63,7 @@ func TestHandOverDoesNotWaitForBackgroundJobs(t *testing.T) {
 		occupy(t, m.node.background, backgroundWorkers)
 	}
 	g.leadBy(g.nodes[1])
-	dialNode(t, g.nodes[1].opts.Listen).put(1, 1, "h", "s", "v")
+	fixture.DialNode(t, g.nodes[1].opts.Listen).Put(1, 1, "h", "s", "v")
 }
 
 // The second node is slow to adopt the new ballot, as a remaining secondary or as the new primary.
@@ -79,10 +80,10 @@ func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g, first := ledByFirst(t, 1, 1, 1)
-			cl := dialNode(t, first.opts.Listen)
-			cl.put(1, 1, "h", "1", "v")
-			cl.put(1, 1, "h", "2", "v")
-			next := nextBatchArgs(cl.batch(cl.call(proto.CodeGetScanner, part0, 0, fullScanArgs)).Context)
+			cl := fixture.DialNode(t, first.opts.Listen)
+			cl.Put(1, 1, "h", "1", "v")
+			cl.Put(1, 1, "h", "2", "v")
+			next := nextBatchArgs(cl.Batch(cl.Call(proto.CodeGetScanner, part0, 0, fullScanArgs)).Context)
 			release := occupy(t, g.nodes[1].node.recording, recordingWorkers)
 			if c.change == proto.CTRemove { // a secondary confirms the same primary without a disk write
 				release = g.nodes[1].freeze()
@@ -93,24 +94,24 @@ func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
 			// A scan waits for half of its client's timeout.
 			const timeout = 400 * time.Millisecond
 			began := time.Now()
-			cl.seq++
-			frame, mark := proto.AppendRequest(nil, proto.CodeGetScanner, part0, cl.seq, int32(timeout.Milliseconds()), 0)
-			cl.out = proto.FinishRequest(fullScanArgs(frame), mark)
-			cl.flush()
-			if r := cl.recv(); r.Code() != proto.ErrInvalidState || time.Since(began) < timeout/4 {
+			cl.Seq++
+			frame, mark := proto.AppendRequest(nil, proto.CodeGetScanner, part0, cl.Seq, int32(timeout.Milliseconds()), 0)
+			cl.Out = proto.FinishRequest(fullScanArgs(frame), mark)
+			cl.Flush()
+			if r := cl.Recv(); r.Code() != proto.ErrInvalidState || time.Since(began) < timeout/4 {
 				t.Fatalf("%v after %v, want a rejection after %v", r.Code(), time.Since(began), timeout/2)
 			}
 
-			scan := cl.add(proto.CodeScan, part0, 0, next)
+			scan := cl.Add(proto.CodeScan, part0, 0, next)
 			// The former primary relays the second get, so its rejection follows the scan's arrival.
 			var r proto.Reply
 			for i := 0; i < 2 && r.Seq != scan; i++ {
-				cl.add(proto.CodeGet, part0, proto.KeyHash([]byte("h")), keyArgs("h", "1"))
-				cl.flush()
-				r = cl.recv()
+				cl.Add(proto.CodeGet, part0, proto.KeyHash([]byte("h")), fixture.KeyArgs("h", "1"))
+				cl.Flush()
+				r = cl.Recv()
 			}
 			for release(); r.Seq != scan; {
-				r = cl.recv()
+				r = cl.Recv()
 			}
 			var batch proto.ScanResponse
 			if err := batch.DecodeResult(r.Body); r.Code() != proto.ErrOK || err != nil || batch.Error != c.want {
@@ -123,16 +124,16 @@ func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
 func TestFirstBatchIsRelayedAfterAHandOver(t *testing.T) {
 	t.Parallel()
 	g, first := ledByFirst(t, 1, 1)
-	cl := dialNode(t, first.opts.Listen)
-	cl.put(1, 1, "h", "s", "v")
+	cl := fixture.DialNode(t, first.opts.Listen)
+	cl.Put(1, 1, "h", "s", "v")
 	_, long := first.node.shards[0].reads.Lanes()
 	release := occupy(t, long, first.opts.Limits.ReadWorkers)
-	cl.add(proto.CodeGetScanner, part0, 0, fullScanArgs)
-	cl.flush()
+	cl.Add(proto.CodeGetScanner, part0, 0, fullScanArgs)
+	cl.Flush()
 	testenv.Eventually(t, "the scan to reach the lane", func() bool { return long.Stats().Depth > 0 })
 	g.leadBy(g.nodes[1])
 	release()
-	if keys := scannedKeys(cl.batch(cl.recv())); len(keys) != 1 {
+	if keys := scannedKeys(cl.Batch(cl.Recv())); len(keys) != 1 {
 		t.Errorf("the batch has the keys %q", keys)
 	}
 }
@@ -173,18 +174,18 @@ func TestDiscardedBatchRepeatsNoRecord(t *testing.T) {
 func TestScanContexts(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(o *Options) { o.Limits.MaxScanners = 3 })
-	c.table(1, 1, nil)
-	cl := c.dial()
-	g, h := partOf(1, 1, "h")
+	c.Table(1, 1, nil)
+	cl := c.Dial()
+	g, h := fixture.PartOf(1, 1, "h")
 	for i := range 20 {
-		cl.put(1, 1, "h", fmt.Sprint(i), "v")
+		cl.Put(1, 1, "h", fmt.Sprint(i), "v")
 	}
 	open := func() int64 {
-		req := proto.GetScannerRequest{Start: rawKey("h", ""), Stop: engine.AppendNextHashKey(nil, []byte("h")), StartInclusive: true, BatchSize: 3}
-		return cl.batch(cl.call(proto.CodeGetScanner, g, h, req.AppendArgs)).Context
+		req := proto.GetScannerRequest{Start: fixture.RawKey("h", ""), Stop: engine.AppendNextHashKey(nil, []byte("h")), StartInclusive: true, BatchSize: 3}
+		return cl.Batch(cl.Call(proto.CodeGetScanner, g, h, req.AppendArgs)).Context
 	}
 	known := func(handle int64) bool {
-		r := cl.call(proto.CodeScan, g, h, func(b []byte) []byte { return proto.AppendScanArgs(b, handle) })
+		r := cl.Call(proto.CodeScan, g, h, func(b []byte) []byte { return proto.AppendScanArgs(b, handle) })
 		var m proto.ScanResponse
 		if err := m.DecodeResult(r.Body); err != nil {
 			t.Fatal(err)
@@ -192,7 +193,7 @@ func TestScanContexts(t *testing.T) {
 		return m.Error == proto.StorageOK
 	}
 	parked := func() int {
-		return onPartition(c.node, g, func(p *partition) int { return p.scanners.Len() })
+		return onPartition(c.Node, g, func(p *partition) int { return p.scanners.Len() })
 	}
 	handles := []int64{open(), open(), open(), open()}
 	if parked() != 3 || known(handles[0]) || !known(handles[3]) {
@@ -201,14 +202,14 @@ func TestScanContexts(t *testing.T) {
 	if known(handles[3]) {
 		t.Fatal("a handle may be used once")
 	}
-	cl.add(proto.CodeClearScanner, g, h, func(b []byte) []byte { return proto.AppendClearScannerArgs(b, handles[1]) })
+	cl.Add(proto.CodeClearScanner, g, h, func(b []byte) []byte { return proto.AppendClearScannerArgs(b, handles[1]) })
 	if known(handles[1]) {
 		t.Fatal("cleared scanner is known")
 	}
 	if parked() == 0 {
 		t.Fatal("nothing waits to expire")
 	}
-	last := onPartition(c.node, g, func(p *partition) int64 { // its time is over at once
+	last := onPartition(c.Node, g, func(p *partition) int64 { // its time is over at once
 		scanner := p.scanners.Take(handles[2])
 		p.scanners.CloseAll()
 		return p.scanners.Put(scanner, p.shard.loop.Now(), 1)
@@ -218,17 +219,17 @@ func TestScanContexts(t *testing.T) {
 		t.Fatal("expired scanner is known")
 	}
 	open()
-	c.meta.setStatus(1, proto.AppDropped)
+	c.Meta.SetStatus(1, proto.AppDropped)
 	testenv.Eventually(t, "the replica closes", func() bool {
-		return onPartition(c.node, g, func(p *partition) bool { return p == nil })
+		return onPartition(c.Node, g, func(p *partition) bool { return p == nil })
 	})
-	if r := cl.call(proto.CodeGet, g, h, keyArgs("h", "1")); r.Code() != proto.ErrObjectNotFound {
+	if r := cl.Call(proto.CodeGet, g, h, fixture.KeyArgs("h", "1")); r.Code() != proto.ErrObjectNotFound {
 		t.Fatalf("dropped table: %v", r.Code())
 	}
-	c.meta.setStatus(1, proto.AppAvailable)
-	c.served(1, 1)
-	if v, ok := cl.get(1, 1, "h", "1"); !ok || v != "v" {
+	c.Meta.SetStatus(1, proto.AppAvailable)
+	c.Served(1, 1)
+	if v, ok := cl.Get(1, 1, "h", "1"); !ok || v != "v" {
 		t.Fatal("recalled table lost a record")
 	}
-	c.quiet()
+	c.Quiet()
 }

@@ -13,6 +13,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/storage/scrub"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // BenchmarkGetDuringScrub compares the p99 of gets over TCP while the server is otherwise idle,
@@ -25,20 +26,20 @@ func BenchmarkGetDuringScrub(b *testing.B) {
 		rate    = 16 << 20
 	)
 	c := newCluster(b, 1, quickly)
-	c.table(1, 1, nil)
-	client, g := c.dial(), proto.GPID{App: 1}
+	c.Table(1, 1, nil)
+	client, g := c.Dial(), proto.GPID{App: 1}
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 500)
 	for i := 0; i < records; i += 100 {
 		for k := range 100 {
 			random.Read(value)
-			client.add(proto.CodePut, g, 0, putArgs(strconv.Itoa(i+k), "", string(value)))
+			client.Add(proto.CodePut, g, 0, fixture.PutArgs(strconv.Itoa(i+k), "", string(value)))
 		}
-		client.flush()
+		client.Flush()
 		for range 100 {
-			client.recv()
+			client.Recv()
 		}
 	}
-	store := onPartition(c.node, g, func(p *partition) engine.Store { return p.settled() })
+	store := onPartition(c.Node, g, func(p *partition) engine.Store { return p.settled() })
 	if err := store.Compact(engine.CompactOptions{}); err != nil {
 		b.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func BenchmarkGetDuringScrub(b *testing.B) {
 			go func() { phase.work(ctx); close(done) }()
 			for ctx.Err() == nil {
 				began := time.Now()
-				if _, ok := client.get(1, 1, strconv.Itoa(keys.IntN(records)), ""); !ok {
+				if _, ok := client.Get(1, 1, strconv.Itoa(keys.IntN(records)), ""); !ok {
 					b.Fatal("a record is missing")
 				}
 				phase.latencies = append(phase.latencies, time.Since(began))

@@ -17,6 +17,7 @@ import (
 	"pegasus/shard/internal/request/lookup"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/migration"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // leased is a LeaseView in which every lease is good.
@@ -31,7 +32,7 @@ func (leased) MayDrop(proto.NodeID, int64) bool { return false }
 
 func putBatch(hashKey, sortKey, value string) []byte {
 	var b engine.BatchBuilder
-	b.Put(rawKey(hashKey, sortKey), 0, 0, []byte(value))
+	b.Put(fixture.RawKey(hashKey, sortKey), 0, 0, []byte(value))
 	return b.Bytes()
 }
 
@@ -80,7 +81,7 @@ func TestNewPrimaryReadsWhatItFound(t *testing.T) {
 	var asked []int32
 	h := newFoundPrimary(t, mem.New(mem.Options{}), putBatch("k", "", "old"), putBatch("k", "", "new"), func(h *hotMember) {
 		for range 4 * lookup.MinGets {
-			asked = append(asked, h.request(proto.CodeGet, h.p.gpid, keyArgs("k", "")))
+			asked = append(asked, h.request(proto.CodeGet, h.p.gpid, fixture.KeyArgs("k", "")))
 		}
 	})
 	for i, seq := range asked {
@@ -99,7 +100,7 @@ func TestRangeReadOfWhatIsNotApplied(t *testing.T) {
 	full := &fullStore{Store: mem.New(mem.Options{})}
 	var b engine.BatchBuilder
 	for i := range 2 * loopBudget.MaxRows {
-		b.Put(rawKey("k", fmt.Sprintf("%04d", i)), 0, 0, []byte("old"))
+		b.Put(fixture.RawKey("k", fmt.Sprintf("%04d", i)), 0, 0, []byte("old"))
 	}
 	var seq int32
 	h := newFoundPrimary(t, full, b.Bytes(), putBatch("k", "0000", "new"), func(h *hotMember) {
@@ -147,7 +148,7 @@ func TestMigrationOffAFullDisk(t *testing.T) {
 		o.DataDirs = append(o.DataDirs, datadir.Spec{Tag: "other", Path: t.TempDir()})
 		o.LogDir = o.DataDirs[0].Path
 	})
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	c := g.client()
 	m := g.secondary(part0)

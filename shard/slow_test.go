@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // slowest returns the stage that took most and checks that the stages are all of the time.
@@ -64,7 +65,7 @@ func TestSlowGetIsTheStores(t *testing.T) {
 	store := newColdStore(always, true)
 	g := proto.GPID{App: 1}
 	s.open(g, store)
-	s.turn(func() { s.request(proto.CodeGet, g, keyArgs("hash", "sort")) })
+	s.turn(func() { s.request(proto.CodeGet, g, fixture.KeyArgs("hash", "sort")) })
 	store.begun(t)
 	s.pass(slowEnough)
 	store.reads <- struct{}{}
@@ -89,7 +90,7 @@ func TestSlowGetIsTheLanes(t *testing.T) {
 	// The read waits in the lane itself. In its table's queue it would be shed after so long.
 	short, _ := s.sh.reads.Lanes()
 	release := occupy(t, short, short.Stats().Workers)
-	s.turn(func() { s.request(proto.CodeGet, g, keyArgs("waits", "")) })
+	s.turn(func() { s.request(proto.CodeGet, g, fixture.KeyArgs("waits", "")) })
 	s.pass(slowEnough)
 	release()
 	m := next[*laneRead](s)
@@ -112,11 +113,11 @@ func TestSlowPutIsTheLogs(t *testing.T) {
 	s := slowSolo(t)
 	g := proto.GPID{App: 1}
 	s.open(g, newQuietStore())
-	s.turn(func() { s.request(proto.CodePut, g, putArgs("warm", "", "")) })
+	s.turn(func() { s.request(proto.CodePut, g, fixture.PutArgs("warm", "", "")) })
 	s.finish()
 	s.turn(func() {
-		s.request(proto.CodePut, g, putArgs("first", "", "value"))
-		s.request(proto.CodePut, g, putArgs("hash", "sort", "value"))
+		s.request(proto.CodePut, g, fixture.PutArgs("first", "", "value"))
+		s.request(proto.CodePut, g, fixture.PutArgs("hash", "sort", "value"))
 	})
 	s.pass(slowEnough)
 	s.finish()
@@ -193,12 +194,12 @@ func TestSlowLogIsBounded(t *testing.T) {
 func TestTraceByRemoteCommand(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.table(1, 4, nil)
-	cl := c.dial()
-	g, _ := partOf(1, 4, "hash")
+	c.Table(1, 4, nil)
+	cl := c.Dial()
+	g, _ := fixture.PartOf(1, 4, "hash")
 	other := proto.GPID{App: 1, Part: (g.Part + 1) % 4}
 	for range 4 { // connections are spread over the shards
-		cl := c.dial()
+		cl := c.Dial()
 		for _, tc := range []struct {
 			args []string
 			want string
@@ -215,45 +216,45 @@ func TestTraceByRemoteCommand(t *testing.T) {
 			{[]string{"get", "x", "hash", "sort"}, "ERR: usage"},
 			{nil, "ERR: usage"},
 		} {
-			if text := cl.command("trace", tc.args...); !strings.Contains(text, tc.want) {
+			if text := command(cl, "trace", tc.args...); !strings.Contains(text, tc.want) {
 				t.Errorf("trace %q: %q, want %q in it", tc.args, text, tc.want)
 			}
 		}
 	}
-	if v, ok := cl.get(1, 4, "hash", "sort"); !ok || v != "a value" {
+	if v, ok := cl.Get(1, 4, "hash", "sort"); !ok || v != "a value" {
 		t.Errorf("the traced set left %q, %v", v, ok)
 	}
-	if text := cl.command("slow-log", "3"); !strings.Contains(text, "3 of 24 requests") || !strings.Contains(text, "(traced)") {
+	if text := command(cl, "slow-log", "3"); !strings.Contains(text, "3 of 24 requests") || !strings.Contains(text, "(traced)") {
 		t.Errorf("slow-log: %s", text)
 	}
-	if text := cl.command("slow-log", "x"); !strings.HasPrefix(text, "ERR") {
+	if text := command(cl, "slow-log", "x"); !strings.HasPrefix(text, "ERR") {
 		t.Errorf("slow-log x: %s", text)
 	}
-	c.quiet()
+	c.Quiet()
 }
 
 func TestTraceOfARefusedRequest(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, map[string]string{"replica.deny_client_request": "reconfig*write"})
-	if text := c.dial().command("trace", "set", "1.0", "h", "s", "v"); !strings.Contains(text, "put refused with ERR_INVALID_STATE") {
+	c.Table(1, 1, map[string]string{"replica.deny_client_request": "reconfig*write"})
+	if text := command(c.Dial(), "trace", "set", "1.0", "h", "s", "v"); !strings.Contains(text, "put refused with ERR_INVALID_STATE") {
 		t.Errorf("trace: %s", text)
 	}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		if sh.replies.Traces() != 0 {
 			t.Error("the trace of a refused request is not over")
 		}
 	})
 }
 
-func (c *testClient) command(cmd string, args ...string) string {
-	c.t.Helper()
-	r := c.call(proto.CodeCLICall, proto.GPID{}, 0, func(b []byte) []byte {
+func command(c *fixture.Client, cmd string, args ...string) string {
+	c.T.Helper()
+	r := c.Call(proto.CodeCLICall, proto.GPID{}, 0, func(b []byte) []byte {
 		return proto.AppendArgs(b, &proto.Command{Cmd: cmd, Arguments: args}, 1)
 	})
 	var text string
 	if err := proto.UnmarshalArgs(r.Body, &text); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return text
 }
@@ -262,7 +263,7 @@ func (c *testClient) command(cmd string, args ...string) string {
 func TestSlowPutIsThePeers(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1}, patientTiming, func(o *Options) { o.SlowAfter = slowEnough })
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	c := g.client()
 	if err := c.put(1, 1, "warm", "v"); err != nil {

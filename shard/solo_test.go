@@ -24,6 +24,7 @@ import (
 	"pegasus/shard/internal/request/receiptstore"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // solo is one shard without sockets, driven by hand: the test decides when a turn ends, when a log write and when a read in
@@ -112,7 +113,7 @@ func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logD
 	s.sh.log.Done = func() {}
 	t.Cleanup(func() {
 		// As in Node.release, the loop ends first: its timers may still start reads.
-		if err := l.Stop(within(t)); err != nil {
+		if err := l.Stop(fixture.Within(t)); err != nil {
 			t.Error(err)
 		}
 		for _, sh := range n.shards {

@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 var solo1 = proto.GPID{App: 1}
@@ -24,7 +25,7 @@ func (s *solo) want(seq int32, code proto.ErrCode) {
 }
 
 func (s *solo) put(key, value string) (seq int32) {
-	s.turn(func() { seq = s.request(proto.CodePut, solo1, putArgs(key, "", value)) })
+	s.turn(func() { seq = s.request(proto.CodePut, solo1, fixture.PutArgs(key, "", value)) })
 	return seq
 }
 
@@ -42,7 +43,7 @@ func TestLogWithoutSpace(t *testing.T) {
 	refused := s.put("c", "3")
 	s.want(refused, proto.ErrDiskInsufficient)
 	var read int32
-	s.turn(func() { read = s.request(proto.CodeGet, solo1, keyArgs("a", "")) })
+	s.turn(func() { read = s.request(proto.CodeGet, solo1, fixture.KeyArgs("a", "")) })
 	s.want(read, proto.ErrOK)
 	if _, answered := s.replies[waiting]; answered || !p.life.Open() {
 		t.Fatalf("answered %v, %s", answered, p.life.Reason())
@@ -79,7 +80,7 @@ func TestStoreWithoutSpace(t *testing.T) {
 			var second, incr int32
 			first := s.put("a", "1") // is being written when the others come
 			second = s.put("b", "2")
-			s.turn(func() { incr = s.request(proto.CodeIncr, solo1, incrArgs("n", "", 1)) })
+			s.turn(func() { incr = s.request(proto.CodeIncr, solo1, fixture.IncrArgs("n", "", 1)) })
 			full = true
 			s.sync() // the first is committed
 			if !p.committed.NoSpace() || p.committed.Len() != 1 || !p.life.Open() {
@@ -154,22 +155,22 @@ func TestBacklogOfANewPrimary(t *testing.T) {
 func TestFullSecondary(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1}, patientTiming)
-	g.meta.groupTable(1, 1, 3)
+	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	c := g.client()
 	if err := c.put(1, 1, "a", "1"); err != nil {
 		t.Fatal(err)
 	}
 	primary, victim := g.primary(part0), g.secondary(part0)
-	part, hash := partOf(1, 1, "a")
+	part, hash := fixture.PartOf(1, 1, "a")
 	ask := func() string {
-		r, err := c.once(primary.opts.Listen, proto.CodePut, part, hash, putArgs("a", "", "2"))
+		r, err := c.once(primary.opts.Listen, proto.CodePut, part, hash, fixture.PutArgs("a", "", "2"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return string(r.Err)
 	}
-	before := g.meta.config(part0).Ballot
+	before := g.meta.Config(part0).Ballot
 	// Held down, as the watch would otherwise find that there is space.
 	release := make(chan struct{})
 	done := make(chan struct{})
@@ -191,7 +192,7 @@ func TestFullSecondary(t *testing.T) {
 	close(release)
 	<-done
 	testenv.Eventually(t, "the write is taken", func() bool { return ask() == proto.ErrOK.String() })
-	if now := g.meta.config(part0).Ballot; now != before {
+	if now := g.meta.Config(part0).Ballot; now != before {
 		t.Errorf("the group changed from ballot %d to %d", before, now)
 	}
 }
@@ -199,8 +200,8 @@ func TestFullSecondary(t *testing.T) {
 // A full disk keeps others from writing only while it has members of their groups.
 func TestFullDiskWithoutMembers(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, []int{1, 1}, patientTiming, func(o *Options) { twoDisks(t)(o) })
-	g.meta.groupTable(1, 1, 2)
+	g := newGroup(t, []int{1, 1}, patientTiming, func(o *Options) { TwoDisks(t)(o) })
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	victim := g.secondary(part0)
 	tag := onPartition(victim.node, part0, func(p *partition) string { return p.dir.Tag })

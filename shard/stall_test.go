@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // goesOn has the store take writes again and works off what was kept.
@@ -38,11 +39,11 @@ func TestStalledStore(t *testing.T) {
 	s.sync()
 	var counts []int32
 	for range 3 {
-		s.turn(func() { counts = append(counts, s.request(proto.CodeIncr, solo1, incrArgs("n", "", 1))) })
+		s.turn(func() { counts = append(counts, s.request(proto.CodeIncr, solo1, fixture.IncrArgs("n", "", 1))) })
 		s.sync()
 	}
 	var other int32
-	s.turn(func() { other = s.request(proto.CodePut, proto.GPID{App: 2}, putArgs("x", "", "1")) })
+	s.turn(func() { other = s.request(proto.CodePut, proto.GPID{App: 2}, fixture.PutArgs("x", "", "1")) })
 	for range 3 { // it may have been held for a log write
 		s.sync()
 	}
@@ -86,11 +87,11 @@ func TestStallAfterAnEarlyAnswer(t *testing.T) {
 	store.Stall()
 	for _, code := range []proto.Code{proto.CodeGet, proto.CodeSortkeyCount} {
 		var seq int32
-		s.turn(func() { seq = s.request(code, solo1, keyArgs("a", "")) })
+		s.turn(func() { seq = s.request(code, solo1, fixture.KeyArgs("a", "")) })
 		s.want(seq, proto.ErrInvalidState)
 	}
 	var incr int32
-	s.turn(func() { incr = s.request(proto.CodeIncr, solo1, incrArgs("a", "", 1)) })
+	s.turn(func() { incr = s.request(proto.CodeIncr, solo1, fixture.IncrArgs("a", "", 1)) })
 	s.goesOn(store)
 	s.want(incr, proto.ErrOK)
 	if got := s.read("a"); got != "2" {

@@ -11,7 +11,7 @@ func TestReplicationThroughTheNodePort(t *testing.T) {
 	t.Parallel()
 	const partitions = 6
 	g := newGroup(t, []int{3, 3, 2}, func(o *Options) { o.ShardPort = 0 })
-	g.meta.groupTable(1, partitions, 3)
+	g.meta.GroupTable(1, partitions, 3)
 	g.full(1, partitions, 3)
 	c := g.client()
 	for i := range 4 * partitions {

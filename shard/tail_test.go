@@ -18,6 +18,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/recovery"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // seldomAnnounced keeps commit points for a while from members that no prepare tells of them.
@@ -36,7 +37,7 @@ func (m *groupNode) kept() bool {
 // status drops or recalls the table of part0 and waits until all nodes have followed.
 func (g *group) status(s proto.AppStatus, nodes ...*groupNode) {
 	g.t.Helper()
-	g.meta.setStatus(1, s)
+	g.meta.SetStatus(1, s)
 	for _, m := range nodes {
 		testenv.Eventually(g.t, fmt.Sprint("the replica is open: ", s == proto.AppAvailable), func() bool {
 			return onPartition(m.node, part0, func(p *partition) bool {
@@ -69,7 +70,7 @@ func TestDropKeepsWhatIsNotDecided(t *testing.T) {
 				// The frozen meta would not replace a member that is lost to a stall.
 				o.Timing.Beacon, o.Timing.Grace = 200*time.Millisecond, 5*time.Second
 			})
-			g.meta.groupTable(1, 1, 3)
+			g.meta.GroupTable(1, 1, 3)
 			g.full(1, 1, 3)
 			c := g.client()
 			primary := g.primary(part0)
@@ -79,7 +80,7 @@ func TestDropKeepsWhatIsNotDecided(t *testing.T) {
 					rest = append(rest, m)
 				}
 			}
-			g.meta.with(func() { g.meta.group.frozen = true })
+			g.meta.With(func() { g.meta.Group.Frozen = true })
 			for try := 0; try == 0 || !rest[0].kept() || !rest[1].kept(); try++ { // the secondaries may have been told in time
 				if try > 20 {
 					t.Fatal("the secondaries always know what is decided: the test proves nothing")
@@ -104,8 +105,8 @@ func TestDropKeepsWhatIsNotDecided(t *testing.T) {
 			}
 			primary.stop()
 			meanwhile(g, rest)
-			g.meta.setStatus(1, proto.AppAvailable)
-			g.meta.with(func() { g.meta.group.frozen = false })
+			g.meta.SetStatus(1, proto.AppAvailable)
+			g.meta.With(func() { g.meta.Group.Frozen = false })
 			if v, err := c.get(1, 1, "k"); err != nil || v != "last" {
 				t.Errorf("after the recall: %q, %v", v, err)
 			}
@@ -129,9 +130,9 @@ func TestUndecidedInTwoLogs(t *testing.T) {
 	for _, shards := range []int{1, 2, 3, 5} {
 		t.Run(fmt.Sprint(shards, " shards"), func(t *testing.T) {
 			c := newCluster(t, 2)
-			c.table(1, 3, nil)
-			fill(c.dial(), 1, 3, 60, "v")
-			c.crash(shards, func(dir string) {
+			c.Table(1, 3, nil)
+			fixture.Fill(c.Dial(), 1, 3, 60, "v")
+			c.Crash(shards, func(dir string) {
 				// Every log is found twice: as the one of its shard, and as that of one that another run had.
 				for _, shard := range []string{"0", "1"} {
 					from := filepath.Join(dir, "slog", "shard-"+shard)
@@ -140,14 +141,14 @@ func TestUndecidedInTwoLogs(t *testing.T) {
 					}
 				}
 			})
-			c.served(1, 3)
-			cl := c.dial()
-			checkFill(cl, 1, 3, 60, "v")
-			fill(cl, 1, 3, 60, "w")
-			c.restart(2)
-			c.served(1, 3)
-			checkFill(c.dial(), 1, 3, 60, "w")
-			if logs, err := os.ReadDir(filepath.Join(c.dir, "slog")); err != nil || len(logs) != 2 {
+			c.Served(1, 3)
+			cl := c.Dial()
+			fixture.CheckFill(cl, 1, 3, 60, "v")
+			fixture.Fill(cl, 1, 3, 60, "w")
+			c.Restart(2)
+			c.Served(1, 3)
+			fixture.CheckFill(c.Dial(), 1, 3, 60, "w")
+			if logs, err := os.ReadDir(filepath.Join(c.Dir, "slog")); err != nil || len(logs) != 2 {
 				t.Errorf("logs left: %v, %v", logs, err)
 			}
 		})
@@ -158,19 +159,19 @@ func TestUndecidedInTwoLogs(t *testing.T) {
 func TestTakeBackWaitsForRoom(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
+	c.Table(1, 1, nil)
 	c.put(1, 1)
-	decree := onPartition(c.node, only, func(p *partition) proto.Decree { return p.replica.Committed() })
-	c.meta.setStatus(1, proto.AppDropped)
-	testenv.Eventually(t, "the replica is closed", func() bool { return onPartition(c.node, only, func(p *partition) bool { return p == nil }) })
-	c.meta.close() // its next assignment would close the replica of the dropped table again
-	dir, _ := c.node.disks.Find(only)
+	decree := onPartition(c.Node, only, func(p *partition) proto.Decree { return p.replica.Committed() })
+	c.Meta.SetStatus(1, proto.AppDropped)
+	testenv.Eventually(t, "the replica is closed", func() bool { return onPartition(c.Node, only, func(p *partition) bool { return p == nil }) })
+	c.Meta.Close() // its next assignment would close the replica of the dropped table again
+	dir, _ := c.Node.disks.Find(only)
 	records := []mutlog.Record{{GPID: only, Ballot: 3, Decree: decree + 1, Committed: decree, Timestamp: 5}}
 	if err := mutlog.SaveRecords(disk.OS(), dir.Salvage(), only, records); err != nil {
 		t.Fatal(err)
 	}
 	other := proto.GPID{App: 99}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		junk := mutlog.Record{GPID: other, Ballot: 1, Payload: make([]byte, 256<<10)}
 		for size := len(junk.Payload); size > 0; size /= 2 {
 			junk.Payload = junk.Payload[:size]
@@ -188,7 +189,7 @@ func TestTakeBackWaitsForRoom(t *testing.T) {
 		sh.log.Forget(other)
 	})
 	testenv.Eventually(t, "the replica is open with what was kept", func() bool {
-		return onPartition(c.node, only, func(p *partition) bool {
+		return onPartition(c.Node, only, func(p *partition) bool {
 			return p != nil && p.life.Open() && p.replica.Prepared() == decree+1 && p.shard.log.Holds(only)
 		})
 	})

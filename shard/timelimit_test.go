@@ -8,6 +8,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // newSoloAtDefaultLimits returns a primary whose tests backdate requests in place of waiting.
@@ -42,7 +43,7 @@ func TestRequestWithoutTimeoutIsShedAfterEightSeconds(t *testing.T) {
 		s.seq++
 		s.turn(func() {
 			s.sh.ledger.ExtraTime = -time.Hour // the request has to wait in a queue
-			req := proto.Request{Framing: proto.FramingTHFT0, Code: proto.CodeGet, GPID: part0, Seq: uint64(s.seq), Args: keyArgs("h", "s")(nil)}
+			req := proto.Request{Framing: proto.FramingTHFT0, Code: proto.CodeGet, GPID: part0, Seq: uint64(s.seq), Args: fixture.KeyArgs("h", "s")(nil)}
 			s.sh.serve(session.Dest{Ref: openConn, Shard: 1, At: s.sh.turnStart() - int64(8*time.Second) - 1}, &req)
 		})
 		s.do(func() { s.sh.ledger.ExtraTime = time.Hour })

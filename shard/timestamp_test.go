@@ -7,6 +7,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A restore to a moment replays the mutations with earlier timestamps. So a timestamp must not
@@ -20,12 +21,12 @@ func TestTimestampFollowsLastWriteOfMutation(t *testing.T) {
 			var sent, stamped int64
 			s.turn(func() {
 				for range earlier {
-					s.request(proto.CodePut, solo1, putArgs("early", "", "v"))
+					s.request(proto.CodePut, solo1, fixture.PutArgs("early", "", "v"))
 				}
 				for sent <= s.sh.loop.WallMicros() {
 					sent = time.Now().UnixMicro()
 				}
-				s.request(proto.CodePut, solo1, putArgs("late", "", "v"))
+				s.request(proto.CodePut, solo1, fixture.PutArgs("late", "", "v"))
 			})
 			s.finish()
 			s.do(func() { stamped = p.Timestamp() })

@@ -8,15 +8,16 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Every kind of data request can be traced, and does what it says.
 func TestTraceOfEveryOperation(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.table(1, 4, nil)
-	cl := c.dial()
-	g, _ := partOf(1, 4, "hash")
+	c.Table(1, 4, nil)
+	cl := c.Dial()
+	g, _ := fixture.PartOf(1, 4, "hash")
 	covered := map[string]bool{}
 	for _, tc := range []struct {
 		op   string
@@ -51,7 +52,7 @@ func TestTraceOfEveryOperation(t *testing.T) {
 		{"remove", "hash n", `remove "hash" : "n" took`},
 		{"multi_get", "hash", "4 records looked at"}, // b, c and s are left, and what Redis wrote beside them
 	} {
-		text := cl.command("trace", append([]string{tc.op, g.String()}, strings.Split(tc.args, " ")...)...)
+		text := command(cl, "trace", append([]string{tc.op, g.String()}, strings.Split(tc.args, " ")...)...)
 		if !strings.Contains(text, tc.want) {
 			t.Errorf("trace %s %s: %q, want %q in it", tc.op, tc.args, text, tc.want)
 		}
@@ -66,11 +67,11 @@ func TestTraceOfEveryOperation(t *testing.T) {
 	if len(slowlog.Operations()) != len(covered) {
 		t.Errorf("%d operations make %d kinds of requests", len(slowlog.Operations()), len(covered))
 	}
-	if v, ok := cl.get(1, 4, "hash", "b"); !ok || v != "2" {
+	if v, ok := cl.Get(1, 4, "hash", "b"); !ok || v != "2" {
 		t.Errorf("the traced multi_set left %q, %v", v, ok)
 	}
 	for i := range 2 {
-		onShard(c.node, i, func(sh *Shard) {
+		onShard(c.Node, i, func(sh *Shard) {
 			if sh.replies.Traces() != 0 {
 				t.Errorf("shard %d has a trace that is not over", i)
 			}
@@ -81,7 +82,7 @@ func TestTraceOfEveryOperation(t *testing.T) {
 			}
 		})
 	}
-	c.quiet()
+	c.Quiet()
 }
 
 func TestTraceRefusesWhatItCannotRead(t *testing.T) {
@@ -110,11 +111,11 @@ func TestTraceRefusesWhatItCannotRead(t *testing.T) {
 	}
 	// More than a frame holds is said, and the trace is over.
 	c := newCluster(t, 1)
-	c.table(1, 1, nil)
-	if text := c.dial().command("trace", "set", "1.0", "h", "s", strings.Repeat("v", c.opts.Limits.MaxWrite+1)); !strings.Contains(text, "ERR") && !strings.Contains(text, "refused") {
+	c.Table(1, 1, nil)
+	if text := command(c.Dial(), "trace", "set", "1.0", "h", "s", strings.Repeat("v", c.Opts.Limits.MaxWrite+1)); !strings.Contains(text, "ERR") && !strings.Contains(text, "refused") {
 		t.Errorf("of a value that is too large: %s", text)
 	}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		if sh.replies.Traces() != 0 {
 			t.Error("the trace of a refused request is not over")
 		}
@@ -125,22 +126,22 @@ func TestTraceRefusesWhatItCannotRead(t *testing.T) {
 func TestTracedScanIsNotKept(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(o *Options) { o.Reads.ScanMaxIter = 10 })
-	c.table(1, 1, nil)
-	cl := c.dial()
+	c.Table(1, 1, nil)
+	cl := c.Dial()
 	args := []string{"multi_set", "1.0", "h"}
 	for i := range 50 {
 		args = append(args, fmt.Sprintf("s%02d", i), "v")
 	}
-	cl.command("trace", args...)
-	if text := cl.command("trace", "scan", "1.0", "h"); !strings.Contains(text, "10 records looked at") && !strings.Contains(text, "11 records looked at") {
+	command(cl, "trace", args...)
+	if text := command(cl, "trace", "scan", "1.0", "h"); !strings.Contains(text, "10 records looked at") && !strings.Contains(text, "11 records looked at") {
 		t.Errorf("trace: %s", text)
 	}
-	onShard(c.node, 0, func(sh *Shard) {
+	onShard(c.Node, 0, func(sh *Shard) {
 		if n := sh.partitions[proto.GPID{App: 1}].scanners.Len(); n > 0 {
 			t.Errorf("%d scans wait to be continued", n)
 		}
 	})
-	if text := cl.command("help", "trace"); !strings.Contains(text, "|scan|") || !strings.Contains(text, "APP_ID.PARTITION HASH_KEY") {
+	if text := command(cl, "help", "trace"); !strings.Contains(text, "|scan|") || !strings.Contains(text, "APP_ID.PARTITION HASH_KEY") {
 		t.Errorf("help: %s", text)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // lockRig is a txnRig whose cluster time the test sets, with intents whose home does not answer.
@@ -44,7 +45,7 @@ func (r *lockRig) run(code proto.Code, p *partition, args func([]byte) []byte) s
 
 func (r *lockRig) redis(p *partition, key, line string) string {
 	r.t.Helper()
-	return r.run(proto.CodeRedisWrite, p, redisArgs(key, strings.Fields(line)...))
+	return r.run(proto.CodeRedisWrite, p, fixture.RedisArgs(key, strings.Fields(line)...))
 }
 
 func (r *lockRig) step(request txn.Request) (response txn.Response) {
@@ -65,7 +66,7 @@ func (r *lockRig) prepare(key string) (abort func()) {
 	r.serial++
 	id, lock := txn.ID{Term: 1, Serial: r.serial}, txn.Lock{Hash: proto.KeyHash([]byte(key)), Write: true}
 	locked := r.step(txn.Request{Kind: txn.KindLock, ID: id, Count: txnPartitions, Home: r.absentHome(), Locks: []txn.Lock{lock}})
-	writes := txnwire.Ops(nil).Append(&txnwire.Op{Kind: txnwire.Put, Key: rawKey(key, "intent")})
+	writes := txnwire.Ops(nil).Append(&txnwire.Op{Kind: txnwire.Put, Key: fixture.RawKey(key, "intent")})
 	r.step(txn.Request{Kind: txn.KindPrepare, ID: id, Token: locked.Token, Payload: writes})
 	return func() { r.step(txn.Request{Kind: txn.KindAbort, ID: id}) }
 }
@@ -80,20 +81,20 @@ func TestRequestsWaitOnlyForTheLocksOfTheirKeys(t *testing.T) {
 	t.Parallel()
 	keyed := func(key string) map[string]expiryRequest {
 		var duplicated proto.DuplicateRequest
-		duplicated.Entries.AddDuplicateEntry(&proto.DuplicateEntry{Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: putArgs(key, "", "v")(nil)})
+		duplicated.Entries.AddDuplicateEntry(&proto.DuplicateEntry{Timestamp: 1000, ClusterID: 7, Code: proto.CodePut, Args: fixture.PutArgs(key, "", "v")(nil)})
 		var b engine.BatchBuilder
-		b.Put(rawKey(key, ""), 0, 0, []byte("v"))
+		b.Put(fixture.RawKey(key, ""), 0, 0, []byte("v"))
 		return map[string]expiryRequest{
 			"duplication": {proto.CodeDuplicate, duplicated.AppendArgs},
 			"load":        {proto.CodeBulkLoad, (&proto.LoadRequest{Since: proto.LoadNow, Records: b.Bytes()}).AppendArgs},
-			"scan":        {proto.CodeGetScanner, scanOf(rawKey(key, ""), engine.AppendNextHashKey(nil, []byte(key)), "")},
+			"scan":        {proto.CodeGetScanner, scanOf(fixture.RawKey(key, ""), engine.AppendNextHashKey(nil, []byte(key)), "")},
 		}
 	}
 	r := newLockRig(t)
 	abort := r.prepare(r.b)
 	free := keyed(txnKey("free", r.other.gpid.Part))
-	free["PUBLISH"] = expiryRequest{proto.CodeRedisWrite, redisArgs("", "publish", "channel", "message")}
-	free["script without keys"] = expiryRequest{proto.CodeRedisWrite, redisArgs("", "eval", "return 1", "0")}
+	free["PUBLISH"] = expiryRequest{proto.CodeRedisWrite, fixture.RedisArgs("", "publish", "channel", "message")}
+	free["script without keys"] = expiryRequest{proto.CodeRedisWrite, fixture.RedisArgs("", "eval", "return 1", "0")}
 	for _, q := range free {
 		seq := r.send(q.code, r.other, q.args)
 		r.expiry.await(seq)
@@ -119,7 +120,7 @@ func TestRequestsWaitOnlyForTheLocksOfTheirKeys(t *testing.T) {
 func (r *lockRig) stored(key string) (records int) {
 	r.do(func() {
 		it, _ := r.other.settled().NewIterator(engine.IterOptions{
-			Lower: rawKey(key, ""), Upper: engine.AppendNextHashKey(nil, []byte(key)), Tier: engine.TierAll,
+			Lower: fixture.RawKey(key, ""), Upper: engine.AppendNextHashKey(nil, []byte(key)), Tier: engine.TierAll,
 		})
 		defer it.Close()
 		var rows engine.Rows
@@ -183,7 +184,9 @@ func TestWalkNamesTheKeysInDoubtThatItNeeds(t *testing.T) {
 	free := txnKey("free", r.other.gpid.Part)
 	r.redis(r.other, free, "set "+free+" v")
 	r.prepare(r.b)
-	keys := func(pattern string) func([]byte) []byte { return redisArgs("", "keyscan", "", "100", pattern, "") }
+	keys := func(pattern string) func([]byte) []byte {
+		return fixture.RedisArgs("", "keyscan", "", "100", pattern, "")
+	}
 	all := func(prefix string) func([]byte) []byte { return scanOf([]byte{0, 0}, []byte{0xff, 0xff}, prefix) }
 	if listed := r.run(proto.CodeRedisRead, r.other, keys("free*")); !strings.Contains(listed, free) {
 		t.Errorf("KEYS has found %q", listed)
@@ -197,7 +200,7 @@ func TestWalkNamesTheKeysInDoubtThatItNeeds(t *testing.T) {
 	want := fmt.Sprintf("a transaction on %q is in doubt until partition 1.%d answers", r.b, r.absentHome())
 	for name, q := range map[string]expiryRequest{
 		"KEYS":   {proto.CodeRedisRead, keys("k*")},
-		"DBSIZE": {proto.CodeRedisRead, redisArgs("", "keycount", "")},
+		"DBSIZE": {proto.CodeRedisRead, fixture.RedisArgs("", "keycount", "")},
 		"scan":   {proto.CodeGetScanner, all("")},
 	} {
 		if reply := r.sendLate(q.code, q.args); !strings.Contains(string(reply), want) {
@@ -226,17 +229,17 @@ func TestLastMemberEndsItsIntents(t *testing.T) {
 		})
 		last := &lockRig{txnRig: newTxnRigOn(newSolo(t, disk.NewMem(1), "/log"), 3, copies[0], copies[1])}
 		last.expiry = &expiryRig{reaperRig: &reaperRig{solo: last.solo, t: t}}
-		if got := last.run(proto.CodeGet, last.other, keyArgs(r.b, "")); got != want {
+		if got := last.run(proto.CodeGet, last.other, fixture.KeyArgs(r.b, "")); got != want {
 			t.Errorf("read %q, want %q", got, want)
 		}
 		both := txnwire.Request{}
 		for _, key := range []string{r.a, r.b} {
-			both.Then = both.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: rawKey(key, "")})
+			both.Then = both.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: fixture.RawKey(key, "")})
 		}
 		if got := last.run(proto.CodeTransactionRead, last.home, both.AppendArgs); want != "" && strings.Count(got, want) != 2 {
 			t.Errorf("a transaction has read %q", got)
 		}
-		put := last.send(proto.CodePut, last.other, putArgs(r.b, "", "refused"))
+		put := last.send(proto.CodePut, last.other, fixture.PutArgs(r.b, "", "refused"))
 		last.expiry.await(put)
 		last.want(put, proto.ErrNotEnoughMember)
 		last.do(func() {
@@ -265,12 +268,12 @@ func TestAbandonedTransactionDoesNotWaitForItsLocks(t *testing.T) {
 // ifLease returns transactions that write "held" to a key if a lease in the home exists.
 func (r *lockRig) ifLease(lease, key string) map[string]expiryRequest {
 	var native txnwire.Request
-	native.If = native.If.Append(&txnwire.Op{Kind: txnwire.Check, Check: proto.CheckExist, Key: rawKey(lease, "")})
-	native.Then = native.Then.Append(&txnwire.Op{Kind: txnwire.Put, Key: rawKey(key, ""), Value: []byte("held")})
-	native.Else = native.Else.Append(&txnwire.Op{Kind: txnwire.Get, Key: rawKey(r.b, "")})
+	native.If = native.If.Append(&txnwire.Op{Kind: txnwire.Check, Check: proto.CheckExist, Key: fixture.RawKey(lease, "")})
+	native.Then = native.Then.Append(&txnwire.Op{Kind: txnwire.Put, Key: fixture.RawKey(key, ""), Value: []byte("held")})
+	native.Else = native.Else.Append(&txnwire.Op{Kind: txnwire.Get, Key: fixture.RawKey(r.b, "")})
 	var script proto.RedisRequest
 	source := "if redis.call('exists', KEYS[1]) == 1 then redis.call('set', KEYS[2], 'held') end"
-	_ = script.DecodeArgs(redisArgs(lease, "eval", source, "3", lease, key, r.b)(nil))
+	_ = script.DecodeArgs(fixture.RedisArgs(lease, "eval", source, "3", lease, key, r.b)(nil))
 	script.CrossTag = true
 	return map[string]expiryRequest{"Txn": {proto.CodeTransaction, native.AppendArgs}, "script": {proto.CodeRedisWrite, script.AppendArgs}}
 }
@@ -337,10 +340,10 @@ func TestNewPrimaryCommitsAMutationBeforeItsFirstRead(t *testing.T) {
 	t.Parallel()
 	for name, q := range map[string]expiryRequest{
 		"get":                  getOf("k", ""),
-		"write without effect": {proto.CodeRedisWrite, redisArgs("k", "persist", "k")},
+		"write without effect": {proto.CodeRedisWrite, fixture.RedisArgs("k", "persist", "k")},
 	} {
 		var b engine.BatchBuilder
-		b.Put(rawKey("old", ""), 0, 0, nil)
+		b.Put(fixture.RawKey("old", ""), 0, 0, nil)
 		store := mem.New(mem.Options{})
 		testenv.Must(t, store.Apply(1, b.Bytes()))
 		r := newTxnRigOn(newSolo(t, disk.NewMem(1), "/log"), 3, store, mem.New(mem.Options{}))

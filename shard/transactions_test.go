@@ -18,6 +18,7 @@ import (
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // txnRig has two partitions on one loop. Each call of sync commits one step of a transaction.
@@ -87,13 +88,13 @@ func (r *txnRig) send(code proto.Code, p *partition, args func([]byte) []byte) (
 func (r *txnRig) set(value string, keys ...string) int32 {
 	var req txnwire.Request
 	for _, key := range keys {
-		req.Then = req.Then.Append(&txnwire.Op{Kind: txnwire.Put, Key: rawKey(key, ""), Value: []byte(value)})
+		req.Then = req.Then.Append(&txnwire.Op{Kind: txnwire.Put, Key: fixture.RawKey(key, ""), Value: []byte(value)})
 	}
 	return r.send(proto.CodeTransaction, r.home, req.AppendArgs)
 }
 
 func (r *txnRig) get(p *partition, key string) int32 {
-	return r.send(proto.CodeGet, p, keyArgs(key, ""))
+	return r.send(proto.CodeGet, p, fixture.KeyArgs(key, ""))
 }
 
 func (r *txnRig) value(seq int32) string {
@@ -162,7 +163,7 @@ func TestReadTransactionWritesNoLog(t *testing.T) {
 	r := newMemTxnRig(t)
 	var req txnwire.Request
 	for _, key := range []string{r.a, r.b} {
-		req.Then = req.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: rawKey(key, "")})
+		req.Then = req.Then.Append(&txnwire.Op{Kind: txnwire.Get, Key: fixture.RawKey(key, "")})
 	}
 	r.want(r.send(proto.CodeTransactionRead, r.home, req.AppendArgs), proto.ErrOK)
 	r.settle()
@@ -179,7 +180,7 @@ func TestRequestsWaitForAnIntent(t *testing.T) {
 	waiting := map[string]int32{
 		"get":   r.get(r.other, r.b),
 		"scan":  r.send(proto.CodeGetScanner, r.other, scan.AppendArgs),
-		"Redis": r.send(proto.CodeRedisWrite, r.other, redisArgs(r.b, "append", r.b, "er")),
+		"Redis": r.send(proto.CodeRedisWrite, r.other, fixture.RedisArgs(r.b, "append", r.b, "er")),
 	}
 	r.want(r.get(r.other, txnKey("free", r.other.gpid.Part)), proto.ErrOK)
 	for name, seq := range waiting {

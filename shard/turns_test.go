@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // admissionCase is a request that the admission rule must cover.
@@ -27,7 +28,7 @@ type admissionCase struct {
 func admissionCases(t *testing.T) (cases []admissionCase) {
 	for code := proto.CodePut; code.IsData(); code++ {
 		if code.IsRead() && code != proto.CodeClearScanner || code.IsAtomic() && code != proto.CodeDuplicate && code != proto.CodeBulkLoad {
-			cases = append(cases, admissionCase{code.String(), code, noArgs, false})
+			cases = append(cases, admissionCase{code.String(), code, fixture.NoArgs, false})
 		}
 	}
 	for _, cmd := range redis.Commands() {

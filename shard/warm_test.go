@@ -8,6 +8,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/nodetest/fixture"
 )
 
 const cacheLine = 64
@@ -53,41 +54,41 @@ func TestManyPartitions(t *testing.T) {
 	t.Parallel()
 	const partitions = warmFrom
 	c := newCluster(t, 1)
-	c.table(1, partitions, nil)
-	cl := c.dial()
+	c.Table(1, partitions, nil)
+	cl := c.Dial()
 	n := 5 * warmAhead
 	for i := range n {
 		key := fmt.Sprint("key ", i)
-		g, h := partOf(1, partitions, key)
-		cl.add(proto.CodePut, g, h, putArgs(key, "s", key))
+		g, h := fixture.PartOf(1, partitions, key)
+		cl.Add(proto.CodePut, g, h, fixture.PutArgs(key, "s", key))
 	}
-	cl.flush()
+	cl.Flush()
 	for range n {
-		if s := cl.status(cl.recv()); s != proto.StorageOK {
+		if s := cl.Status(cl.Recv()); s != proto.StorageOK {
 			t.Fatal(s)
 		}
 	}
 	asked := map[int32]string{}
 	for i := range n {
 		key := fmt.Sprint("key ", i)
-		g, h := partOf(1, partitions, key)
+		g, h := fixture.PartOf(1, partitions, key)
 		switch {
 		case i%5 == 0:
 			key = "missing"
 		case i%7 == 0:
 			g.App, key = 9, "no table"
 		}
-		asked[cl.add(proto.CodeGet, g, h, keyArgs(key, "s"))] = key
+		asked[cl.Add(proto.CodeGet, g, h, fixture.KeyArgs(key, "s"))] = key
 	}
-	for len(cl.out) > 0 { // in pieces that end within frames
-		piece := cl.out[:min(len(cl.out), 3333)]
-		if _, err := cl.conn.Write(piece); err != nil {
+	for len(cl.Out) > 0 { // in pieces that end within frames
+		piece := cl.Out[:min(len(cl.Out), 3333)]
+		if _, err := cl.Conn.Write(piece); err != nil {
 			t.Fatal(err)
 		}
-		cl.out = cl.out[len(piece):]
+		cl.Out = cl.Out[len(piece):]
 	}
 	for range n {
-		r := cl.recv()
+		r := cl.Recv()
 		key, ok := asked[r.Seq]
 		delete(asked, r.Seq)
 		switch {
@@ -98,10 +99,10 @@ func TestManyPartitions(t *testing.T) {
 				t.Errorf("%s: %s", key, r.Err)
 			}
 		default:
-			if v, found := cl.value(r); found != (key != "missing") || found && v != key {
+			if v, found := cl.Value(r); found != (key != "missing") || found && v != key {
 				t.Errorf("%s: %q, %v", key, v, found)
 			}
 		}
 	}
-	c.quiet()
+	c.Quiet()
 }

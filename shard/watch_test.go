@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // watchRig has a partition with two members, and one Redis key.
@@ -21,13 +22,13 @@ type watchRig struct {
 
 func newWatchRig(t *testing.T) watchRig {
 	g := newGroup(t, []int{1, 1}, patientTiming)
-	g.meta.groupTable(1, 1, 2)
+	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
 	return watchRig{group: g, key: t.Name(), hash: proto.KeyHash([]byte(t.Name())), to: g.client()}
 }
 
 func (r watchRig) args(command string, words ...string) func([]byte) []byte {
-	return redisArgs(r.key, append([]string{command, r.key}, words...)...)
+	return fixture.RedisArgs(r.key, append([]string{command, r.key}, words...)...)
 }
 
 func (r watchRig) do(code proto.Code, command string, words ...string) string {
@@ -67,7 +68,7 @@ type rawWrite struct {
 
 // undoneWrites returns, for each way of writing, a pair of writes that leaves a hash as it was.
 func undoneWrites(key string) map[string][2]rawWrite {
-	raw := rawKey(key, "voucher")
+	raw := fixture.RawKey(key, "voucher")
 	remove := rawWrite{proto.CodeRemove, func(b []byte) []byte { return proto.AppendBlobArg(b, raw) }}
 	duplicate := func(w rawWrite, after int64) rawWrite {
 		var m proto.DuplicateRequest
@@ -78,14 +79,14 @@ func undoneWrites(key string) map[string][2]rawWrite {
 	}
 	load := func(value string) rawWrite {
 		var b engine.BatchBuilder
-		b.Put(rawKey(key, "name"), 0, 0, []byte(value))
+		b.Put(fixture.RawKey(key, "name"), 0, 0, []byte(value))
 		return rawWrite{proto.CodeBulkLoad, (&proto.LoadRequest{Since: math.MaxInt64, Records: b.Bytes()}).AppendArgs}
 	}
-	put := rawWrite{proto.CodePut, putArgs(key, "voucher", "1")}
+	put := rawWrite{proto.CodePut, fixture.PutArgs(key, "voucher", "1")}
 	return map[string][2]rawWrite{
-		"redis":      {{proto.CodeRedisWrite, redisArgs(key, "hset", key, "voucher", "1")}, {proto.CodeRedisWrite, redisArgs(key, "hdel", key, "voucher")}},
+		"redis":      {{proto.CodeRedisWrite, fixture.RedisArgs(key, "hset", key, "voucher", "1")}, {proto.CodeRedisWrite, fixture.RedisArgs(key, "hdel", key, "voucher")}},
 		"put":        {put, remove},
-		"incr":       {{proto.CodeIncr, incrArgs(key, "voucher", 1)}, remove},
+		"incr":       {{proto.CodeIncr, fixture.IncrArgs(key, "voucher", 1)}, remove},
 		"duplicated": {duplicate(put, 0), duplicate(remove, 1)},
 		"loaded":     {load("other"), load("ann")},
 	}
@@ -96,8 +97,8 @@ func TestWatchNoticesEveryWayOfWriting(t *testing.T) {
 	for _, hasHead := range []bool{false, true} {
 		r := newWatchRig(t)
 		r.watch() // the primary has its lease
-		primary, writer := r.primary(part0), dialNode(t, r.primary(part0).opts.Listen)
-		writer.call(proto.CodePut, part0, r.hash, putArgs(r.key, "name", "ann"))
+		primary, writer := r.primary(part0), fixture.DialNode(t, r.primary(part0).opts.Listen)
+		writer.Call(proto.CodePut, part0, r.hash, fixture.PutArgs(r.key, "name", "ann"))
 		if hasHead {
 			r.do(proto.CodeRedisWrite, "hset", "name", "ann")
 		}
@@ -109,9 +110,9 @@ func TestWatchNoticesEveryWayOfWriting(t *testing.T) {
 				token = r.watch()
 			}
 			for _, w := range undoneWrites(key)[way] {
-				writer.add(w.code, part0, proto.KeyHash([]byte(key)), w.args)
+				writer.Add(w.code, part0, proto.KeyHash([]byte(key)), w.args)
 			}
-			writer.flush()
+			writer.Flush()
 			testenv.Eventually(t, "the writes are evaluated", func() bool {
 				return onPartition(primary.node, part0, func(p *partition) bool { return !p.writes.Empty() })
 			})
@@ -120,7 +121,7 @@ func TestWatchNoticesEveryWayOfWriting(t *testing.T) {
 			}
 			thaw()
 			for range 2 {
-				if reply := writer.recv(); reply.Code() != proto.ErrOK {
+				if reply := writer.Recv(); reply.Code() != proto.ErrOK {
 					t.Fatalf("%s: %v", way, reply.Code())
 				}
 			}
@@ -145,7 +146,7 @@ func TestWatchNoticesAnIngestion(t *testing.T) {
 	r := watchRig{group: g, key: "k1", hash: proto.KeyHash([]byte("k1")), to: g.client()}
 	noError(t, r.to.put(1, 1, r.key, "loaded"))
 	token := r.watch()
-	if !l.write(g) || r.commits(token) || !r.commits(r.watch()) {
+	if !write(l, g) || r.commits(token) || !r.commits(r.watch()) {
 		t.Error("the ingestion must end the earlier watch only")
 	}
 }

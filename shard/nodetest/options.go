@@ -1,4 +1,4 @@
-package shard
+package nodetest
 
 import (
 	"fmt"
@@ -18,25 +18,27 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 	"pegasus/netcore/timelimit"
+	"pegasus/shard"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest/fixture"
 )
 
-func testOptions(t testing.TB, dir string, shards int, metas ...string) Options {
-	o := baseOptions(dir, shards, heldport.Take(t, shards+1), metas...)
+func NodeOptions(t testing.TB, dir string, shards int, metas ...string) shard.Options {
+	o := BaseOptions(dir, shards, heldport.Take(t, shards+1), metas...)
 	o.OnFatal = func(err error) { t.Errorf("fatal: %v", err) }
 	return o
 }
 
-// baseOptions listen on port base and, shard by shard, on those behind it.
-func baseOptions(dir string, shards, base int, metas ...string) Options {
+// BaseOptions listen on port base and, shard by shard, on those behind it.
+func BaseOptions(dir string, shards, base int, metas ...string) shard.Options {
 	key := encryption.Key{1}
-	return Options{
+	return shard.Options{
 		// So that every test can run with encrypted data as well.
 		Encrypt: os.Getenv("PEGASUS_AT_REST") != "", Masters: encryption.Masters{Key: &key},
 		ClusterName: "test", Listen: "127.0.0.1:" + strconv.Itoa(base), DataDirs: []datadir.Spec{{Path: dir}}, Shards: shards,
 		ShardPort: base + 1, Metas: metas,
 		CheckInterval: -1, // the checks would disturb the counts of requests and sessions
-		Limits: Limits{
+		Limits: shard.Limits{
 			MaxFrame: 8 << 20, MaxWrite: 1 << 20, MaxSessions: 200, MaxInbound: 16 << 20, MaxOutbound: 16 << 20, MaxScanners: 100,
 			ScannerExpiry: time.Minute, ReadWorkers: 2, Time: timelimit.Lengthened(testenv.ExtraTime),
 		},
@@ -47,14 +49,14 @@ func baseOptions(dir string, shards, base int, metas ...string) Options {
 		Window:         consensus.Limits{},
 		Timing:         consensus.DefaultTiming(),
 		TransferListen: "127.0.0.1:0",
-		BeaconInterval: 40 * time.Millisecond, AckTimeout: patience, DialTimeout: 10 * time.Second,
+		BeaconInterval: 40 * time.Millisecond, AckTimeout: testenv.Timeout, DialTimeout: 10 * time.Second,
 	}
 }
 
-// guarded turns authentication on at a node.
-func guarded(t testing.TB, mode access.Mode) func(*Options) {
-	return func(o *Options) {
-		door, err := login.NewAuthenticator(login.Settings{Mode: mode, Administrators: []string{"root"}, Secret: testSecret})
+// Guarded turns authentication on at a node.
+func Guarded(t testing.TB, mode access.Mode) func(*shard.Options) {
+	return func(o *shard.Options) {
+		door, err := login.NewAuthenticator(login.Settings{Mode: mode, Administrators: []string{"root"}, Secret: fixture.Secret})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,24 +64,24 @@ func guarded(t testing.TB, mode access.Mode) func(*Options) {
 	}
 }
 
-// withFolder gives the node a provider "folder", in a directory of the test.
-func withFolder(t testing.TB) (root string, change func(*Options)) {
+// WithFolder gives the node a provider "folder", in a directory of the test.
+func WithFolder(t testing.TB) (root string, change func(*shard.Options)) {
 	root = t.TempDir()
 	all, err := objstore.OpenAll(objstore.Rates{}, map[string]objstore.Settings{"folder": {Type: objstore.TypeLocal, Root: root}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return root, func(o *Options) { o.Backup = objstore.Backups{Providers: all, Root: "r"} }
+	return root, func(o *shard.Options) { o.Backup = objstore.Backups{Providers: all, Root: "r"} }
 }
 
-func withRedisPort(t *testing.T) func(*Options) {
-	return func(o *Options) { o.Redis.Listen = fmt.Sprintf("127.0.0.1:%d", heldport.Take(t, 1)) }
+func WithRedisPort(t *testing.T) func(*shard.Options) {
+	return func(o *shard.Options) { o.Redis.Listen = fmt.Sprintf("127.0.0.1:%d", heldport.Take(t, 1)) }
 }
 
-// twoDisks are data directories of the tests' node: the first is that of the fixture.
-func twoDisks(t testing.TB) func(*Options) {
+// TwoDisks are data directories of the tests' node: the first is that of the fixture.
+func TwoDisks(t testing.TB) func(*shard.Options) {
 	second := t.TempDir()
-	return func(o *Options) {
+	return func(o *shard.Options) {
 		o.DataDirs = []datadir.Spec{{Tag: "one", Path: o.DataDirs[0].Path}, {Tag: "two", Path: second}}
 		o.LogDir = o.DataDirs[0].Path
 	}

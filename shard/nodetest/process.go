@@ -1,4 +1,4 @@
-package shard
+package nodetest
 
 import (
 	"encoding/json"
@@ -6,24 +6,27 @@ import (
 	"os"
 
 	"go.uber.org/zap"
+
+	"pegasus/shard"
+	"pegasus/shard/nodetest/fixture"
 )
 
-func childOptions(o childOrders) Options {
-	opts := baseOptions(o.Dir, o.Shards, o.Port, o.Meta)
+func ChildOptions(o fixture.ChildOrders) shard.Options {
+	opts := BaseOptions(o.Dir, o.Shards, o.Port, o.Meta)
 	// Small memtables, so that kills come between flushes of some partitions and not of others.
 	opts.Store.WriteBufferBytes = 128 << 10
 	opts.Logger = zap.NewNop()
 	return opts
 }
 
-func runChild() {
-	var o childOrders
-	if err := json.Unmarshal([]byte(os.Getenv(childEnv)), &o); err != nil {
+func RunChild() {
+	var o fixture.ChildOrders
+	if err := json.Unmarshal([]byte(os.Getenv(fixture.ChildEnv)), &o); err != nil {
 		panic(err)
 	}
-	opts := childOptions(o)
+	opts := ChildOptions(o)
 	opts.OnFatal = func(err error) { panic(err) }
-	if _, err := Start(opts); err != nil {
+	if _, err := shard.Start(opts); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -1,4 +1,4 @@
-package shard
+package bulkload
 
 import (
 	"bytes"
@@ -14,6 +14,8 @@ import (
 	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // The remains of an attempted bulk load, in memory or on disk, neither mislead nor hinder the next
@@ -22,22 +24,22 @@ import (
 var firstLoaded = proto.GPID{App: 1}
 
 // loadingAlone is a server with a table of one partition, and the provider with its files.
-func loadingAlone(t *testing.T) (*loading, *cluster, objstore.Store) {
-	root, folder := withFolder(t)
+func loadingAlone(t *testing.T) (*fixture.Loading, *nodetest.Cluster, objstore.Store) {
+	root, folder := nodetest.WithFolder(t)
 	bulkloadtest.Unpack(t, root)
 	store, err := objstore.Open(objstore.Settings{Type: objstore.TypeLocal, Root: root})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newCluster(t, 1, folder)
-	c.table(1, 1, nil)
-	return newLoading(t, c.meta, 1, 1, bulkloadtest.Folder), c, store
+	c := nodetest.NewCluster(t, 1, folder)
+	c.Table(1, 1, nil)
+	return fixture.NewLoading(t, c.Meta, 1, 1, bulkloadtest.Folder), c, store
 }
 
 // leave puts a file among those of bulk loads.
-func leave(t *testing.T, c *cluster, name, content string) string {
+func leave(t *testing.T, c *nodetest.Cluster, name, content string) string {
 	t.Helper()
-	name = filepath.Join(c.dir, "loading", name)
+	name = filepath.Join(c.Dir, "loading", name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(content), 0o644)); err != nil {
 		t.Fatal(err)
 	}
@@ -56,10 +58,10 @@ func TestBulkLoadLooksAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if s := l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadFailed); s.Err != proto.ErrIngestionFailed {
+		if s := l.Until(firstLoaded, c.Node.ID(), proto.LoadFetch, proto.LoadFailed); s.Err != proto.ErrIngestionFailed {
 			t.Errorf("%v: %s", s.Err, s.Reason)
 		}
-		l.everywhere(proto.LoadHold, proto.LoadHeld)
+		l.Everywhere(proto.LoadHold, proto.LoadHeld)
 	}
 }
 
@@ -68,13 +70,13 @@ func TestBulkLoadFetchesAgain(t *testing.T) {
 	t.Parallel()
 	l, c, _ := loadingAlone(t)
 	for _, spoiled := range []string{"", "no table file"} {
-		l.order.Load++
-		dir := fmt.Sprintf("1.0/%d/", l.order.Load)
+		l.Order.Load++
+		dir := fmt.Sprintf("1.0/%d/", l.Order.Load)
 		leave(t, c, dir+"files.json", `[{"name":"1.sst","size":1780}]`)
 		if spoiled != "" {
 			leave(t, c, dir+"1.sst", spoiled)
 		}
-		if s := l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadReady); s.Total != 1780+1229 {
+		if s := l.Until(firstLoaded, c.Node.ID(), proto.LoadFetch, proto.LoadReady); s.Total != 1780+1229 {
 			t.Errorf("%d bytes are there", s.Total)
 		}
 	}
@@ -90,10 +92,10 @@ func TestBulkLoadWithoutRoom(t *testing.T) {
 		}
 	}
 	list(backup.File{Name: "1.sst", Size: 1 << 58})
-	dropped, own := leave(t, c, "9.0/7/1.sst", "x"), leave(t, c, fmt.Sprintf("1.1/%d/1.sst", l.order.Load), "x")
-	l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadWaiting)
+	dropped, own := leave(t, c, "9.0/7/1.sst", "x"), leave(t, c, fmt.Sprintf("1.1/%d/1.sst", l.Order.Load), "x")
+	l.Until(firstLoaded, c.Node.ID(), proto.LoadFetch, proto.LoadWaiting)
 	testenv.Eventually(t, "the load to tell unasked that it lacks room", func() bool {
-		return get(c.meta, func() proto.ErrCode { return c.meta.loads[loadAt{firstLoaded, c.node.ID()}].Err }) == proto.ErrDiskInsufficient
+		return fixture.Get(c.Meta, func() proto.ErrCode { return c.Meta.Loads[fixture.LoadAt{firstLoaded, c.Node.ID()}].Err }) == proto.ErrDiskInsufficient
 	})
 	if _, err := os.Stat(dropped); err == nil {
 		t.Error("the files of a load that was given up are kept")
@@ -102,17 +104,17 @@ func TestBulkLoadWithoutRoom(t *testing.T) {
 		t.Errorf("files of the same load: %v", err)
 	}
 	list(backup.File{Name: "1.sst", Size: 1780})
-	l.everywhere(proto.LoadFetch, proto.LoadReady)
+	l.Everywhere(proto.LoadFetch, proto.LoadReady)
 }
 
 // A server waits for a replica that it does not have yet.
 func TestBulkLoadBeforeTheReplica(t *testing.T) {
 	t.Parallel()
 	_, c, _ := loadingAlone(t)
-	l, g := newLoading(t, c.meta, 2, 1, bulkloadtest.Folder), proto.GPID{App: 2}
-	testenv.Eventually(t, "the load to wait", func() bool { return l.until(g, c.node.ID(), proto.LoadFetch, proto.LoadWaiting).Reason != "" })
-	c.table(2, 1, nil)
-	l.everywhere(proto.LoadFetch, proto.LoadReady)
+	l, g := fixture.NewLoading(t, c.Meta, 2, 1, bulkloadtest.Folder), proto.GPID{App: 2}
+	testenv.Eventually(t, "the load to wait", func() bool { return l.Until(g, c.Node.ID(), proto.LoadFetch, proto.LoadWaiting).Reason != "" })
+	c.Table(2, 1, nil)
+	l.Everywhere(proto.LoadFetch, proto.LoadReady)
 }
 
 // Files that cannot be removed do not keep the load from ending, and others from beginning.
@@ -120,5 +122,5 @@ func TestBulkLoadEndsOnABadDisk(t *testing.T) {
 	t.Parallel()
 	l, c, _ := loadingAlone(t)
 	leave(t, c, "", "a file in place of the folder")
-	l.everywhere(proto.LoadForget, proto.LoadGone)
+	l.Everywhere(proto.LoadForget, proto.LoadGone)
 }

@@ -1,4 +1,4 @@
-package shard
+package bulkload
 
 import (
 	"errors"
@@ -10,31 +10,33 @@ import (
 
 	"pegasus/engine/format/bulkload/bulkloadtest"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Files that a real Apache Pegasus has loaded give the same records here. They win against earlier
 // records and lose against writes since the load began, even if they are written twice.
 func TestRecordedBulkLoad(t *testing.T) {
 	t.Parallel()
-	root, folder := withFolder(t)
+	root, folder := nodetest.WithFolder(t)
 	bulkloadtest.Unpack(t, root)
-	door := newClientDoor(t)
-	c := newCluster(t, 2, folder, door.known)
-	door.of(c.meta)
-	c.table(1, bulkloadtest.Partitions, nil)
-	client := c.dial()
-	client.put(1, 4, "pre0", "s", "before")
-	l := newLoading(t, c.meta, 1, bulkloadtest.Partitions, bulkloadtest.Folder)
-	l.everywhere(proto.LoadFetch, proto.LoadReady)
-	if got, _ := client.get(1, 4, "pre0", "s"); got != "before" {
+	door := fixture.NewClientDoor(t)
+	c := nodetest.NewCluster(t, 2, folder, door.Known)
+	door.Of(c.Meta)
+	c.Table(1, bulkloadtest.Partitions, nil)
+	client := c.Dial()
+	client.Put(1, 4, "pre0", "s", "before")
+	l := fixture.NewLoading(t, c.Meta, 1, bulkloadtest.Partitions, bulkloadtest.Folder)
+	l.Everywhere(proto.LoadFetch, proto.LoadReady)
+	if got, _ := client.Get(1, 4, "pre0", "s"); got != "before" {
 		t.Errorf("pre0 is %q before anything was written", got)
 	}
-	l.order.Since = time.Now().UnixMicro()
+	l.Order.Since = time.Now().UnixMicro()
 	var changed string
 	for round := range 2 {
-		l.everywhere(proto.LoadWrite, proto.LoadDone)
+		l.Everywhere(proto.LoadWrite, proto.LoadDone)
 		for _, r := range bulkloadtest.Records(t) {
-			got, ok := client.get(1, 4, r.HashKey, r.SortKey)
+			got, ok := client.Get(1, 4, r.HashKey, r.SortKey)
 			want := r.Value
 			if r.HashKey == changed && r.SortKey == "" {
 				want = "since"
@@ -47,42 +49,42 @@ func TestRecordedBulkLoad(t *testing.T) {
 			}
 			if changed == "" && r.Visible && r.SortKey == "" {
 				changed = r.HashKey
-				client.put(1, 4, changed, "", "since")
+				client.Put(1, 4, changed, "", "since")
 			}
 		}
-		l.everywhere(proto.LoadHold, proto.LoadHeld)
+		l.Everywhere(proto.LoadHold, proto.LoadHeld)
 	}
-	l.everywhere(proto.LoadForget, proto.LoadGone)
-	if left, _ := filepath.Glob(filepath.Join(c.dir, "loading", "*")); len(left) > 0 {
+	l.Everywhere(proto.LoadForget, proto.LoadGone)
+	if left, _ := filepath.Glob(filepath.Join(c.Dir, "loading", "*")); len(left) > 0 {
 		t.Errorf("left: %q", left)
 	}
-	c.quiet()
+	c.Quiet()
 }
 
 // A server that dies leaves any of its files half written. It begins them again.
 func TestBulkLoadAfterACrashWhileFetching(t *testing.T) {
 	t.Parallel()
-	root, folder := withFolder(t)
+	root, folder := nodetest.WithFolder(t)
 	bulkloadtest.Unpack(t, root)
-	c := newCluster(t, 1, folder)
-	c.table(1, bulkloadtest.Partitions, nil)
-	l := newLoading(t, c.meta, 1, bulkloadtest.Partitions, bulkloadtest.Folder)
+	c := nodetest.NewCluster(t, 1, folder)
+	c.Table(1, bulkloadtest.Partitions, nil)
+	l := fixture.NewLoading(t, c.Meta, 1, bulkloadtest.Partitions, bulkloadtest.Folder)
 	for part, name := range []string{"files.json.tmp", "files.json", "1.sst.part", "1.sst"} {
-		dir := filepath.Join(c.dir, "loading", fmt.Sprintf("1.%d", part), fmt.Sprint(l.order.Load))
+		dir := filepath.Join(c.Dir, "loading", fmt.Sprintf("1.%d", part), fmt.Sprint(l.Order.Load))
 		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), []byte(`[{"na`), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	l.everywhere(proto.LoadFetch, proto.LoadReady)
+	l.Everywhere(proto.LoadFetch, proto.LoadReady)
 }
 
 // Files that are damaged, missing or of another kind are refused, for the reason that Apache
 // Pegasus gives, before anything is written.
 func TestDamagedBulkLoad(t *testing.T) {
 	t.Parallel()
-	root, folder := withFolder(t)
-	c := newCluster(t, 1, folder)
-	c.table(1, 1, nil)
+	root, folder := nodetest.WithFolder(t)
+	c := nodetest.NewCluster(t, 1, folder)
+	c.Table(1, 1, nil)
 	at := filepath.Join(root, bulkloadtest.Folder, "0")
 	for i, tc := range []struct {
 		name string
@@ -97,9 +99,9 @@ func TestDamagedBulkLoad(t *testing.T) {
 		if err := tc.harm(); err != nil {
 			t.Fatal(err)
 		}
-		l := newLoading(t, c.meta, 1, 1, bulkloadtest.Folder)
-		l.order.Load += int64(i)
-		s := l.until(proto.GPID{App: 1}, c.node.ID(), proto.LoadWrite, proto.LoadFailed)
+		l := fixture.NewLoading(t, c.Meta, 1, 1, bulkloadtest.Folder)
+		l.Order.Load += int64(i)
+		s := l.Until(proto.GPID{App: 1}, c.Node.ID(), proto.LoadWrite, proto.LoadFailed)
 		if s.Err != tc.want || s.Reason == "" {
 			t.Errorf("%s: %v, %s; want %v", tc.name, s.Err, s.Reason, tc.want)
 		}

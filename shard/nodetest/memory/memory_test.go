@@ -1,4 +1,4 @@
-package shard
+package memory
 
 import (
 	"bytes"
@@ -13,7 +13,10 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
+	"pegasus/shard"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 const (
@@ -23,28 +26,28 @@ const (
 
 // budgeted is a server with a small budget and a Redis port for the table "t".
 type budgeted struct {
-	*cluster
+	*nodetest.Cluster
 	memory *membudget.Budget
 	client *redistest.Conn
 }
 
 func newBudgeted(t *testing.T) *budgeted {
-	door := newClientDoor(t)
-	c := newCluster(t, 2, door.known, withRedisPort(t), func(o *Options) {
+	door := fixture.NewClientDoor(t)
+	c := nodetest.NewCluster(t, 2, door.Known, nodetest.WithRedisPort(t), func(o *shard.Options) {
 		o.Redis.Tables = []string{"t"}
 		o.Limits.MaxReplies, o.Limits.MaxMemory = testReplies, testReplies+2*testKind
 	})
-	door.of(c.meta)
-	c.table(1, 4, nil)
-	b := &budgeted{cluster: c, memory: c.node.Memory(), client: redistest.Dial(t, c.opts.Redis.Listen)}
+	door.Of(c.Meta)
+	c.Table(1, 4, nil)
+	b := &budgeted{Cluster: c, memory: c.Node.Memory(), client: redistest.Dial(t, c.Opts.Redis.Listen)}
 	testenv.Eventually(t, "the Redis port knows the table", func() bool { return b.client.Do("set small v") == "+OK\r\n" })
 	return b
 }
 
 func (b *budgeted) expect(line, want string) {
-	b.t.Helper()
+	b.T.Helper()
 	if got := b.client.Do(line); !strings.HasPrefix(got, want) {
-		b.t.Fatalf("%.60s: got %.100q, want %.100q", line, got, want)
+		b.T.Fatalf("%.60s: got %.100q, want %.100q", line, got, want)
 	}
 }
 
@@ -52,7 +55,7 @@ func (b *budgeted) expect(line, want string) {
 func (b *budgeted) flood(address string, input []byte) (stop func()) {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
-		b.t.Fatal(err)
+		b.T.Fatal(err)
 	}
 	_ = conn.(*net.TCPConn).SetReadBuffer(4 << 10)
 	var writer sync.WaitGroup
@@ -61,20 +64,20 @@ func (b *budgeted) flood(address string, input []byte) (stop func()) {
 		conn.Close()
 		writer.Wait()
 	}
-	b.t.Cleanup(stop)
+	b.T.Cleanup(stop)
 	return stop
 }
 
 func (b *budgeted) awaitReleased(kind membudget.Kind, upTo int64) {
-	b.t.Helper()
-	testenv.Eventually(b.t, kind.String()+" are released", func() bool { return b.memory.Usage(kind).Held <= upTo })
+	b.T.Helper()
+	testenv.Eventually(b.T, kind.String()+" are released", func() bool { return b.memory.Usage(kind).Held <= upTo })
 }
 
 // expectRepliesWithinBudget checks the most memory that replies have held since the server started.
 func (b *budgeted) expectRepliesWithinBudget(phase string) {
-	b.t.Helper()
+	b.T.Helper()
 	if highest := b.memory.Stats().Highest; highest > testReplies+testReplies/4 {
-		b.t.Fatalf("%s: replies held %d bytes of %d", phase, highest, testReplies)
+		b.T.Fatalf("%s: replies held %d bytes of %d", phase, highest, testReplies)
 	}
 }
 
@@ -113,7 +116,7 @@ func TestSlowRedisReadersStayWithinTheReplyBudget(t *testing.T) {
 		input := bytes.Repeat(redisCommands(lines...), 300)
 		var stops []func()
 		for range 12 {
-			stops = append(stops, b.flood(b.opts.Redis.Listen, input))
+			stops = append(stops, b.flood(b.Opts.Redis.Listen, input))
 		}
 		testenv.Eventually(t, name+" fills the budget", func() bool { return b.memory.Stats().Held > testReplies/3 })
 		for range 20 {
@@ -126,7 +129,7 @@ func TestSlowRedisReadersStayWithinTheReplyBudget(t *testing.T) {
 		}
 		b.awaitReleased(membudget.Replies, 0)
 	}
-	b.quiet()
+	b.Quiet()
 }
 
 // The replies are much larger than the small ones before them suggest, and than the budget.
@@ -167,8 +170,8 @@ func TestWriteWithoutRoomForItsReplyHasNoEffect(t *testing.T) {
 	other := membudget.Conn{Shard: 99}
 	b.memory.Hold(other, testReplies*3/4)
 	b.memory.Hold(membudget.Conn{Shard: 98}, testReplies/4)
-	g, h := partOf(1, 4, "l")
-	if r := b.dial().call(proto.CodeRedisWrite, g, h, redisArgs("l", "lpop", "l")); r.Code() != proto.ErrCapacityExceeded {
+	g, h := fixture.PartOf(1, 4, "l")
+	if r := b.Dial().Call(proto.CodeRedisWrite, g, h, fixture.RedisArgs("l", "lpop", "l")); r.Code() != proto.ErrCapacityExceeded {
 		t.Fatalf("LPOP without reply memory: %v", r.Code())
 	}
 	b.expect("llen l", ":4")
@@ -186,7 +189,7 @@ func TestHalfReceivedRequestsStayWithinTheBudget(t *testing.T) {
 	frame = proto.FinishRequest(append(frame, command...), mark)
 	var stops []func()
 	for range 10 {
-		stops = append(stops, b.flood(b.opts.Redis.Listen, command[:size]), b.flood(b.opts.Listen, frame[:size]))
+		stops = append(stops, b.flood(b.Opts.Redis.Listen, command[:size]), b.flood(b.Opts.Listen, frame[:size]))
 	}
 	testenv.Eventually(t, "connections wait for memory", func() bool { return b.memory.Usage(membudget.Input).Refused >= 10 })
 	for range 20 {
@@ -208,7 +211,7 @@ func TestLargeCommandsDoNotWaitForEachOtherForEver(t *testing.T) {
 	command := redisCommands("echo" + strings.Repeat(" "+strings.Repeat("x", 1000), 5000))
 	var clients sync.WaitGroup
 	for range 6 {
-		c := redistest.Dial(t, b.opts.Redis.Listen)
+		c := redistest.Dial(t, b.Opts.Redis.Listen)
 		clients.Go(func() {
 			c.Send(command)
 			if !strings.HasPrefix(c.Reply(), "-ERR wrong number of arguments") {
@@ -226,7 +229,7 @@ func TestTransactionsStayWithinTheBudget(t *testing.T) {
 	value := strings.Repeat("x", 900_000)
 	var open []*redistest.Conn
 	for refused := false; !refused; {
-		c := redistest.Dial(t, b.opts.Redis.Listen)
+		c := redistest.Dial(t, b.Opts.Redis.Listen)
 		open = append(open, c)
 		c.Do("multi")
 		for _, line := range []string{"set k ", "echo ", "set k ", "echo "} {
@@ -276,7 +279,7 @@ func TestReadingClientsTakeTurnsForVeryLargeReplies(t *testing.T) {
 	want := "*4\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), 4)
 	var clients sync.WaitGroup
 	for range 4 {
-		c := redistest.Dial(t, b.opts.Redis.Listen)
+		c := redistest.Dial(t, b.Opts.Redis.Listen)
 		clients.Go(func() {
 			c.Send(bytes.Repeat(redisCommands("lrange l 0 -1"), 3))
 			for range 3 {
@@ -297,7 +300,7 @@ func TestBlockedClientWithUnreadInputLeavesNoWaiter(t *testing.T) {
 	others, overdraft := b.memory.Account(membudget.Input, nil), b.memory.Claim(membudget.Input, nil)
 	others.Force(testKind)
 	overdraft.Resize(testKind)
-	stop := b.flood(b.opts.Redis.Listen, redisCommands("blpop q 0", "echo "+strings.Repeat("x", 20_000)))
+	stop := b.flood(b.Opts.Redis.Listen, redisCommands("blpop q 0", "echo "+strings.Repeat("x", 20_000)))
 	testenv.Eventually(t, "the connection waits for memory", func() bool {
 		// The refusal is counted before the input, whose release below shows the close.
 		usage := b.memory.Usage(membudget.Input)

@@ -1,4 +1,4 @@
-package shard
+package protocol
 
 import (
 	"encoding/json"
@@ -10,23 +10,25 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/admin"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // A detection is begun, watched and ended by pages; pages of strangers are refused.
 func TestHotkeyPage(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
-	c.table(1, 1, nil)
+	c := nodetest.NewCluster(t, 2)
+	c.Table(1, 1, nil)
 	post := func(action, origin string) (status int, s admin.HotkeyState) {
 		t.Helper()
-		req, err := http.NewRequest("POST", "http://"+c.opts.Listen+"/hotkey?app_id=1&partition=0&type=read&action="+action, nil)
+		req, err := http.NewRequest("POST", "http://"+c.Opts.Listen+"/hotkey?app_id=1&partition=0&type=read&action="+action, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if origin != "" {
 			req.Header.Set("Origin", origin)
 		}
-		client := http.Client{Timeout: patience}
+		client := http.Client{Timeout: testenv.Timeout}
 		r, err := client.Do(req)
 		if err != nil {
 			t.Fatal(err)
@@ -45,7 +47,7 @@ func TestHotkeyPage(t *testing.T) {
 	}
 	look := func() (s admin.HotkeyState) {
 		t.Helper()
-		if status, body := c.page("/hotkey?app_id=1&partition=0&type=read"); status != 200 || json.Unmarshal([]byte(body), &s) != nil {
+		if status, body := c.Page("/hotkey?app_id=1&partition=0&type=read"); status != 200 || json.Unmarshal([]byte(body), &s) != nil {
 			t.Fatalf("%d %s", status, body)
 		}
 		return s
@@ -56,22 +58,22 @@ func TestHotkeyPage(t *testing.T) {
 	if status, _ := post("begin", ""); status != 400 {
 		t.Errorf("an unknown action: %d", status)
 	}
-	if status, s := post("start", "http://"+c.opts.Metas[0]); status != 200 || s.State != "running" || s.GPID != "1.0" || s.Type != "read" {
+	if status, s := post("start", "http://"+c.Opts.Metas[0]); status != 200 || s.State != "running" || s.GPID != "1.0" || s.Type != "read" {
 		t.Errorf("a meta's page: %d, %+v", status, s)
 	}
-	cl := c.dial()
+	cl := c.Dial()
 	testenv.Eventually(t, "the key is found", func() bool {
 		for i := range 400 {
 			k := "hot\n"
 			if i%2 == 0 {
 				k = fmt.Sprint("k", i)
 			}
-			_, h := partOf(1, 1, k)
-			cl.add(proto.CodeGet, only, h, keyArgs(k, ""))
+			_, h := fixture.PartOf(1, 1, k)
+			cl.Add(proto.CodeGet, fixture.Part0, h, fixture.KeyArgs(k, ""))
 		}
-		cl.flush()
+		cl.Flush()
 		for range 400 {
-			cl.recv()
+			cl.Recv()
 		}
 		return look().State == "found"
 	})

@@ -1,4 +1,4 @@
-package shard
+package protocol
 
 import (
 	"maps"
@@ -9,6 +9,9 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
+	"pegasus/shard"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 func hostPort(t *testing.T, addr string) proto.HostPort {
@@ -22,89 +25,89 @@ func hostPort(t *testing.T, addr string) proto.HostPort {
 
 func TestLinkFollowsTheLeader(t *testing.T) {
 	t.Parallel()
-	leader := newFakeMeta(t)
-	c := newCluster(t, 2)
-	c.table(1, 2, nil)
-	apps, parts := get(c.meta, func() map[int32]proto.AppInfo { return maps.Clone(c.meta.apps) }),
-		get(c.meta, func() map[proto.GPID]proto.PartitionConfig { return maps.Clone(c.meta.parts) })
-	leader.with(func() { leader.apps, leader.parts = apps, parts })
+	leader := fixture.NewFakeMeta(t)
+	c := nodetest.NewCluster(t, 2)
+	c.Table(1, 2, nil)
+	apps, parts := fixture.Get(c.Meta, func() map[int32]proto.AppInfo { return maps.Clone(c.Meta.Apps) }),
+		fixture.Get(c.Meta, func() map[proto.GPID]proto.PartitionConfig { return maps.Clone(c.Meta.Parts) })
+	leader.With(func() { leader.Apps, leader.Parts = apps, parts })
 	// The meta that led steps down: it names the new leader to whoever says hello.
-	c.meta.with(func() { c.meta.redirect = hostPort(t, leader.addr()) })
-	c.meta.hangUp()
-	testenv.Eventually(t, "beacons reach the new leader", func() bool { return leader.beaconed() > 1 })
-	c.dial().put(1, 2, "k", "s", "v")
-	c.quiet()
+	c.Meta.With(func() { c.Meta.Redirect = hostPort(t, leader.Addr()) })
+	c.Meta.HangUp()
+	testenv.Eventually(t, "beacons reach the new leader", func() bool { return leader.Beaconed() > 1 })
+	c.Dial().Put(1, 2, "k", "s", "v")
+	c.Quiet()
 }
 
 func TestLinkLeavesASilentMeta(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"silent from the start", "answers hello only"} {
 		t.Run(how, func(t *testing.T) {
-			bad := newFakeMeta(t)
-			bad.with(func() { bad.silent, bad.deaf = how == "silent from the start", true })
-			good := newFakeMeta(t)
-			good.with(func() { good.redirect = hostPort(t, bad.addr()) })
-			opts := testOptions(t, t.TempDir(), 1, bad.addr(), good.addr())
+			bad := fixture.NewFakeMeta(t)
+			bad.With(func() { bad.Silent, bad.Deaf = how == "silent from the start", true })
+			good := fixture.NewFakeMeta(t)
+			good.With(func() { good.Redirect = hostPort(t, bad.Addr()) })
+			opts := nodetest.NodeOptions(t, t.TempDir(), 1, bad.Addr(), good.Addr())
 			leavesSilentMeta(&opts)
-			n, err := Start(opts)
+			n, err := shard.Start(opts)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer func() {
-				if err := n.Stop(within(t)); err != nil {
+				if err := n.Stop(fixture.Within(t)); err != nil {
 					t.Error(err)
 				}
 			}()
-			testenv.Eventually(t, "the bad meta is asked first", func() bool { return bad.greeted() > 0 })
-			good.with(func() { good.redirect = proto.HostPort{} })
-			testenv.Eventually(t, "the good meta gets beacons", func() bool { return good.beaconed() > 1 })
+			testenv.Eventually(t, "the bad meta is asked first", func() bool { return bad.Greeted() > 0 })
+			good.With(func() { good.Redirect = proto.HostPort{} })
+			testenv.Eventually(t, "the good meta gets beacons", func() bool { return good.Beaconed() > 1 })
 		})
 	}
 }
 
 func TestLinkSurvivesAnythingOnTheMetaPort(t *testing.T) {
 	t.Parallel()
-	wrong := newFakeMeta(t)
-	wrong.with(func() { wrong.cluster = "another" })
-	good := newFakeMeta(t)
+	wrong := fixture.NewFakeMeta(t)
+	wrong.With(func() { wrong.Cluster = "another" })
+	good := fixture.NewFakeMeta(t)
 	dead := heldport.Take(t, 1)
-	opts := testOptions(t, t.TempDir(), 1, "127.0.0.1:"+strconv.Itoa(dead), wrong.addr(), good.addr())
-	n, err := Start(opts)
+	opts := nodetest.NodeOptions(t, t.TempDir(), 1, "127.0.0.1:"+strconv.Itoa(dead), wrong.Addr(), good.Addr())
+	n, err := shard.Start(opts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := n.Stop(within(t)); err != nil {
+		if err := n.Stop(fixture.Within(t)); err != nil {
 			t.Error(err)
 		}
 	}()
-	testenv.Eventually(t, "the right meta gets beacons", func() bool { return good.beaconed() > 1 })
-	if wrong.beaconed() > 0 {
+	testenv.Eventually(t, "the right meta gets beacons", func() bool { return good.Beaconed() > 1 })
+	if wrong.Beaconed() > 0 {
 		t.Error("beacons went to another cluster")
 	}
 	// A frame that is none ends the connection, and the link comes back.
-	before := good.greeted()
-	good.with(func() {
-		for _, s := range good.conns {
-			s.conn.Write([]byte("no frame of ours at all, forty bytes....."))
+	before := good.Greeted()
+	good.With(func() {
+		for _, s := range good.Conns {
+			s.Conn.Write([]byte("no frame of ours at all, forty bytes....."))
 		}
 	})
-	testenv.Eventually(t, "the link comes back", func() bool { return good.greeted() > before })
+	testenv.Eventually(t, "the link comes back", func() bool { return good.Greeted() > before })
 }
 
 // A node whose meta group is gone serves on, and stops in time.
 func TestMetaOutage(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, leavesSilentMeta)
-	c.table(1, 2, nil)
-	c.meta.close()
-	cl := c.dial()
-	for end := time.Now().Add(2 * c.opts.AckTimeout); time.Now().Before(end); {
-		cl.put(1, 2, "k", "s", "v")
+	c := nodetest.NewCluster(t, 2, leavesSilentMeta)
+	c.Table(1, 2, nil)
+	c.Meta.Close()
+	cl := c.Dial()
+	for end := time.Now().Add(2 * c.Opts.AckTimeout); time.Now().Before(end); {
+		cl.Put(1, 2, "k", "s", "v")
 	}
-	c.quiet()
+	c.Quiet()
 }
 
 // leavesSilentMeta has a node give up a silent meta server soon. By default a stall does not end
 // the connection, because messages that a test pushes once would be lost with it.
-func leavesSilentMeta(o *Options) { o.AckTimeout = 3 * time.Second }
+func leavesSilentMeta(o *shard.Options) { o.AckTimeout = 3 * time.Second }

@@ -1,4 +1,4 @@
-package shard
+package protocol
 
 import (
 	"encoding/json"
@@ -11,25 +11,28 @@ import (
 	"time"
 
 	"pegasus/netcore/testenv"
+	"pegasus/shard"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 func TestPrometheusMetrics(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
-	c.table(1, 4, nil)
-	cl := c.dial()
-	fill(cl, 1, 4, 10, "value")
+	c := nodetest.NewCluster(t, 2)
+	c.Table(1, 4, nil)
+	cl := c.Dial()
+	fixture.Fill(cl, 1, 4, 10, "value")
 	for i := range 7 {
-		cl.get(1, 4, fmt.Sprintf("k%d", i), "s")
+		cl.Get(1, 4, fmt.Sprintf("k%d", i), "s")
 	}
-	table := get(c.meta, func() string { return c.meta.apps[1].AppName })
+	table := fixture.Get(c.Meta, func() string { return c.Meta.Apps[1].AppName })
 	series := func(name, op string) string { return fmt.Sprintf(`%s{op=%q,table=%q}`, name, op, table) }
 	var text string
 	testenv.Eventually(t, "what was served shows", func() bool {
-		_, text = c.page("/metrics")
-		puts, _ := sample(text, series("pegasus_table_request_duration_seconds_count", "put"))
-		gets, _ := sample(text, series("pegasus_table_request_duration_seconds_count", "get"))
-		busy, _ := sample(text, `pegasus_loop_busy_seconds_total{shard="0"}`) // it is read a little earlier
+		_, text = c.Page("/metrics")
+		puts, _ := fixture.Sample(text, series("pegasus_table_request_duration_seconds_count", "put"))
+		gets, _ := fixture.Sample(text, series("pegasus_table_request_duration_seconds_count", "get"))
+		busy, _ := fixture.Sample(text, `pegasus_loop_busy_seconds_total{shard="0"}`) // it is read a little earlier
 		return puts == 10 && gets == 7 && busy > 0
 	})
 	for _, want := range []struct {
@@ -48,26 +51,26 @@ func TestPrometheusMetrics(t *testing.T) {
 		{`go_goroutines`, 1},
 		{`process_resident_memory_bytes`, 1},
 	} {
-		if v, ok := sample(text, want.series); !ok || v < want.min {
+		if v, ok := fixture.Sample(text, want.series); !ok || v < want.min {
 			t.Errorf("%s is %v (there: %v), want at least %v", want.series, v, ok, want.min)
 		}
 	}
 	testenv.Eventually(t, "the handles are flushed", func() bool {
-		_, text := c.page("/metrics")
-		cl.get(1, 4, "k0", "s")
+		_, text := c.Page("/metrics")
+		cl.Get(1, 4, "k0", "s")
 		for _, series := range []string{"hits_total", "misses_total", "bytes"} {
-			if v, _ := sample(text, `pegasus_row_cache_`+series+`{shard="0"}`); v == 0 {
+			if v, _ := fixture.Sample(text, `pegasus_row_cache_`+series+`{shard="0"}`); v == 0 {
 				return false
 			}
 		}
-		records, _ := sample(text, `pegasus_log_records_total{shard="0"}`)
-		sessions, ok := sample(text, `pegasus_sessions{shard="0"}`)
+		records, _ := fixture.Sample(text, `pegasus_log_records_total{shard="0"}`)
+		sessions, ok := fixture.Sample(text, `pegasus_sessions{shard="0"}`)
 		return records > 0 && ok && sessions >= 0
 	})
 	if strings.Contains(text, `pegasus_partition_`) {
 		t.Error("metrics of replicas, which nobody asked for")
 	}
-	_, text = c.page("/metrics/partitions")
+	_, text = c.Page("/metrics/partitions")
 	if n := strings.Count(text, "pegasus_partition_committed_decree{"); n != 4 {
 		t.Errorf("%d replicas among the metrics of replicas", n)
 	}
@@ -75,10 +78,10 @@ func TestPrometheusMetrics(t *testing.T) {
 
 func TestApacheMetrics(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	c.table(1, 2, nil)
-	cl := c.dial()
-	fill(cl, 1, 2, 10, "value")
+	c := nodetest.NewCluster(t, 1)
+	c.Table(1, 2, nil)
+	cl := c.Dial()
+	fixture.Fill(cl, 1, 2, 10, "value")
 	var out struct {
 		Role     string
 		Port     int
@@ -93,7 +96,7 @@ func TestApacheMetrics(t *testing.T) {
 	}
 	ask := func(query string) {
 		t.Helper()
-		status, body := c.page("/metrics?" + query)
+		status, body := c.Page("/metrics?" + query)
 		if err := json.Unmarshal([]byte(body), &out); status != 200 || err != nil {
 			t.Fatalf("%s: %d, %v, %s", query, status, err, body)
 		}
@@ -111,16 +114,16 @@ func TestApacheMetrics(t *testing.T) {
 	})
 	ask("types=server,disk&metrics=total_replicas,disk_capacity_total_mb")
 	if len(out.Entities) != 2 || out.Entities[1].Metrics[0].Value != 2 || out.Entities[0].Attributes["tag"] != "disk1" || out.Role != "replica" ||
-		!strings.HasSuffix(c.opts.Listen, ":"+strconv.Itoa(out.Port)) {
+		!strings.HasSuffix(c.Opts.Listen, ":"+strconv.Itoa(out.Port)) {
 		t.Errorf("%+v", out)
 	}
 }
 
 func TestPages(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, func(o *Options) { o.SlowAfter, o.ConfigText = 1, "[requests]\nslow_threshold = \"1ns\"\n" })
-	c.table(1, 2, nil)
-	fill(c.dial(), 1, 2, 3, "v")
+	c := nodetest.NewCluster(t, 2, func(o *shard.Options) { o.SlowAfter, o.ConfigText = 1, "[requests]\nslow_threshold = \"1ns\"\n" })
+	c.Table(1, 2, nil)
+	fixture.Fill(c.Dial(), 1, 2, 3, "v")
 	for _, tc := range []struct {
 		path   string
 		status int
@@ -152,22 +155,22 @@ func TestPages(t *testing.T) {
 		{"/metrics?types=a&types=b", 400, "ERR_INVALID_PARAMETERS: duplicate parameter: types"},
 		{"/metrics?a=%4", 400, "partial escape"},
 	} {
-		if status, body := c.page(tc.path); status != tc.status || !strings.Contains(body, tc.want) {
+		if status, body := c.Page(tc.path); status != tc.status || !strings.Contains(body, tc.want) {
 			t.Errorf("%s: %d %q, want %d and %q", tc.path, status, body, tc.status, tc.want)
 		}
 	}
 	testenv.Eventually(t, "the census knows the primaries", func() bool {
-		_, body := c.page("/replica/data_version?app_id=1")
+		_, body := c.Page("/replica/data_version?app_id=1")
 		return body == `{"0":{"data_version":"1"},"1":{"data_version":"1"}}`+"\n"
 	})
-	fill(c.dial(), 1, 2, 3, "v") // not slow any more
-	if status, body := c.page("/slow?seen=3"); status != 204 || body != "" {
+	fixture.Fill(c.Dial(), 1, 2, 3, "v") // not slow any more
+	if status, body := c.Page("/slow?seen=3"); status != 204 || body != "" {
 		t.Errorf("nothing new since three: %d %q", status, body)
 	}
-	if status, _ := c.page("/slow?seen=2"); status != 200 {
+	if status, _ := c.Page("/slow?seen=2"); status != 200 {
 		t.Errorf("one more than was seen: %d", status)
 	}
-	if _, body := c.page("/slow"); !strings.Contains(body, `"op":"put"`) || !strings.Contains(body, `"total":3`) {
+	if _, body := c.Page("/slow"); !strings.Contains(body, `"op":"put"`) || !strings.Contains(body, `"total":3`) {
 		t.Errorf("/slow: %s", body)
 	}
 }
@@ -176,13 +179,13 @@ func TestPages(t *testing.T) {
 // the one that wants it closed.
 func TestPagesInOrder(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	conn, err := net.Dial("tcp", c.opts.Listen)
+	c := nodetest.NewCluster(t, 1)
+	conn, err := net.Dial("tcp", c.Opts.Listen)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(testenv.Timeout))
 	const head = " HTTP/1.1\r\nHost: x\r\n"
 	fmt.Fprint(conn, "GET /metrics"+head+"\r\nGET /version"+head+"\r\nGET /none"+head+"\r\nGET /"+head+"Connection: close\r\n\r\nGET /version"+head+"\r\n")
 	all, err := io.ReadAll(conn)

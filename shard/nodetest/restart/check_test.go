@@ -1,4 +1,4 @@
-package shard
+package restart
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/recovery"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // tree is every file under a folder with its content.
@@ -53,16 +55,16 @@ func mustCheck(t *testing.T, dir string, deep bool) *recovery.DataReport {
 
 func TestCheck(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
-	c.table(1, 3, nil)
-	fill(c.dial(), 1, 3, 100, "v")
-	c.quiet()
-	if _, err := recovery.Check(recovery.CheckOptions{DataDirs: []string{c.dir}}); !errors.Is(err, disk.ErrLocked) {
+	c := nodetest.NewCluster(t, 2)
+	c.Table(1, 3, nil)
+	fixture.Fill(c.Dial(), 1, 3, 100, "v")
+	c.Quiet()
+	if _, err := recovery.Check(recovery.CheckOptions{DataDirs: []string{c.Dir}}); !errors.Is(err, disk.ErrLocked) {
 		t.Fatalf("the data of a running node: %v", err)
 	}
-	crashed := copyDir(t, c.dir)
-	c.stop()
-	if r := mustCheck(t, c.dir, true); !r.Sound() || len(r.Replicas) != 3 || r.Node == "none" || len(r.Logs) != 2 {
+	crashed := fixture.CopyDir(t, c.Dir)
+	c.Stop()
+	if r := mustCheck(t, c.Dir, true); !r.Sound() || len(r.Replicas) != 3 || r.Node == "none" || len(r.Logs) != 2 {
 		t.Errorf("the data of a node that was stopped: %+v", r)
 	}
 	r := mustCheck(t, crashed, true)
@@ -85,7 +87,7 @@ func TestCheck(t *testing.T) {
 			return os.WriteFile(filepath.Join(dir, "rdb", "CURRENT"), []byte("junk\n"), 0o644)
 		},
 	} {
-		whole := copyDir(t, bad)
+		whole := fixture.CopyDir(t, bad)
 		if err := damage(bad); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package shard
+package restart
 
 import (
 	"fmt"
@@ -11,6 +11,9 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
+	"pegasus/shard"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // writer puts rising numbers into keys of its own and remembers the last one acknowledged for each.
@@ -39,11 +42,11 @@ func startWriters(t *testing.T, wg *sync.WaitGroup, writers []*writer, addr stri
 
 // run writes until the connection ends.
 func (w *writer) run(addr string, partitions int32) error {
-	cl, err := tryDial(addr)
+	cl, err := fixture.TryDial(addr)
 	if err != nil {
 		return err
 	}
-	defer cl.conn.Close()
+	defer cl.Conn.Close()
 	type sent struct {
 		key string
 		n   int
@@ -54,16 +57,16 @@ func (w *writer) run(addr string, partitions int32) error {
 			key := fmt.Sprintf("w%d-%d", w.id, i%50)
 			i++
 			w.sent[key]++
-			g, h := partOf(1, partitions, key)
+			g, h := fixture.PartOf(1, partitions, key)
 			value := fmt.Sprintf("%d %s", w.sent[key], stuffing)
-			inFlight[cl.add(proto.CodePut, g, h, putArgs(key, "s", value))] = sent{key, w.sent[key]}
+			inFlight[cl.Add(proto.CodePut, g, h, fixture.PutArgs(key, "s", value))] = sent{key, w.sent[key]}
 		}
-		if _, err := cl.conn.Write(cl.out); err != nil {
+		if _, err := cl.Conn.Write(cl.Out); err != nil {
 			return nil
 		}
-		cl.out = cl.out[:0]
+		cl.Out = cl.Out[:0]
 		for range 16 {
-			r, err := cl.read()
+			r, err := cl.Read()
 			if _, closing := r.ClosingNotice(); err != nil || closing {
 				return nil
 			}
@@ -85,7 +88,7 @@ var stuffing = string(make([]byte, 300))
 // A process that is killed under load comes back with everything that it acknowledged, also with another number of shards.
 func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 	const partitions = 6
-	meta := newFakeMeta(t)
+	meta := fixture.NewFakeMeta(t)
 	dir := t.TempDir()
 	writers := make([]*writer, 4)
 	for i := range writers {
@@ -93,17 +96,17 @@ func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	shards := []int{2, 3, 1, 2, 2, 4}
-	if raceEnabled || testing.Short() {
+	if fixture.RaceEnabled || testing.Short() {
 		shards = shards[:3]
 	}
 	made := false
 	for round, n := range shards {
-		addr, kill := startChild(t, meta, dir, n)
+		addr, kill := fixture.StartChild(t, meta, dir, n)
 		if !made {
 			made = true
-			meta.table(1, partitions, nil)
+			meta.Table(1, partitions, nil)
 		}
-		waitServed(t, addr, partitions)
+		fixture.WaitServed(t, addr, partitions)
 		verifyAcked(t, addr, partitions, writers, fmt.Sprintf("round %d", round))
 		var wg sync.WaitGroup
 		startWriters(t, &wg, writers, addr, partitions)
@@ -114,17 +117,17 @@ func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 			return
 		}
 	}
-	opts := childOptions(childOrders{Dir: dir, Meta: meta.addr(), Shards: 2, Port: heldport.Take(t, 3)})
-	node, err := Start(opts)
+	opts := nodetest.ChildOptions(fixture.ChildOrders{Dir: dir, Meta: meta.Addr(), Shards: 2, Port: heldport.Take(t, 3)})
+	node, err := shard.Start(opts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := node.Stop(within(t)); err != nil {
+		if err := node.Stop(fixture.Within(t)); err != nil {
 			t.Error(err)
 		}
 	}()
-	waitServed(t, opts.Listen, partitions)
+	fixture.WaitServed(t, opts.Listen, partitions)
 	verifyAcked(t, opts.Listen, partitions, writers, "at the end")
 	total := 0
 	for _, w := range writers {
@@ -139,10 +142,10 @@ func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 
 func verifyAcked(t *testing.T, addr string, partitions int32, writers []*writer, when string) {
 	t.Helper()
-	cl := dialNode(t, addr)
+	cl := fixture.DialNode(t, addr)
 	for _, w := range writers {
 		for key, n := range w.acked {
-			v, _ := cl.get(1, partitions, key, "s")
+			v, _ := cl.Get(1, partitions, key, "s")
 			var got int
 			fmt.Sscan(v, &got)
 			// Later writes may have been done without having been acknowledged, earlier ones must not be back.

@@ -1,4 +1,4 @@
-package shard
+package restart
 
 import (
 	"errors"
@@ -10,28 +10,31 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard"
 	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // crashBefore has the node crash and start again, after prepare has worked on its directories. The
 // first is dir, and the others are in opts.
-func (c *cluster) crashBefore(shards int, prepare func()) {
-	c.t.Helper()
-	c.quiet()
+func crashBefore(c *nodetest.Cluster, shards int, prepare func()) {
+	c.T.Helper()
+	c.Quiet()
 	dirs := map[string]string{}
-	for _, d := range c.opts.DataDirs {
-		dirs[d.Path] = copyDir(c.t, d.Path)
+	for _, d := range c.Opts.DataDirs {
+		dirs[d.Path] = fixture.CopyDir(c.T, d.Path)
 	}
-	if logs := c.opts.LogDir; logs != "" && dirs[logs] == "" {
-		dirs[logs] = copyDir(c.t, logs)
+	if logs := c.Opts.LogDir; logs != "" && dirs[logs] == "" {
+		dirs[logs] = fixture.CopyDir(c.T, logs)
 	}
-	c.stop()
+	c.Stop()
 	for dir, image := range dirs {
 		if err := errors.Join(os.RemoveAll(dir), os.Rename(image, dir)); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
-	c.moved(shards)
+	c.Move(shards)
 	prepare()
 }
 
@@ -66,20 +69,20 @@ func TestMissingDiskCostsNothing(t *testing.T) {
 		"with other shards, one by one": {shards: 3, then: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, 2, twoDisks(t))
-			c.table(1, 4, nil)
-			fill(c.dial(), 1, 4, 40, "v")
+			c := nodetest.NewCluster(t, 2, nodetest.TwoDisks(t))
+			c.Table(1, 4, nil)
+			fixture.Fill(c.Dial(), 1, 4, 40, "v")
 			var mount func()
-			c.crashBefore(tc.shards, func() { mount = unmount(t, c.opts.DataDirs[1].Path) })
-			c.start()
+			crashBefore(c, tc.shards, func() { mount = unmount(t, c.Opts.DataDirs[1].Path) })
+			c.Start()
 			served := 0
 			for i := range int32(4) {
 				g := proto.GPID{App: 1, Part: i}
-				if c.node.Holds(g) {
+				if c.Node.Holds(g) {
 					served++
 					continue
 				}
-				testenv.Eventually(t, "meta is told of the disk", func() bool { return strings.Contains(c.meta.report(g).Failure, c.opts.DataDirs[1].Path) })
+				testenv.Eventually(t, "meta is told of the disk", func() bool { return strings.Contains(c.Meta.Report(g).Failure, c.Opts.DataDirs[1].Path) })
 			}
 			if served != 2 {
 				t.Errorf("%d replicas on the disk that is left", served)
@@ -87,14 +90,14 @@ func TestMissingDiskCostsNothing(t *testing.T) {
 			if tc.running {
 				mount()
 			} else {
-				c.stop()
+				c.Stop()
 				mount()
-				c.moved(tc.then)
-				c.start()
+				c.Move(tc.then)
+				c.Start()
 			}
-			c.served(1, 4)
-			checkFill(c.dial(), 1, 4, 40, "v")
-			c.quiet()
+			c.Served(1, 4)
+			fixture.CheckFill(c.Dial(), 1, 4, 40, "v")
+			c.Quiet()
 		})
 	}
 }
@@ -102,38 +105,38 @@ func TestMissingDiskCostsNothing(t *testing.T) {
 // The log records of lost replicas neither block other replicas' writes nor get lost.
 func TestLostReplicasLeaveTheLog(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, twoDisks(t), func(o *Options) {
+	c := nodetest.NewCluster(t, 1, nodetest.TwoDisks(t), func(o *shard.Options) {
 		o.Log.SegmentSize, o.Log.TotalSize, o.Log.MaxPending, o.Log.MaxRecord = 256<<10, 2<<20, 128<<10, 64<<10
 	})
-	c.table(1, 4, nil)
-	cl, value := c.dial(), strings.Repeat("x", 20<<10)
-	fill(cl, 1, 4, 40, value) // nearly half of the log, without a flush
+	c.Table(1, 4, nil)
+	cl, value := c.Dial(), strings.Repeat("x", 20<<10)
+	fixture.Fill(cl, 1, 4, 40, value) // nearly half of the log, without a flush
 	var mount func()
-	c.crashBefore(1, func() { mount = unmount(t, c.opts.DataDirs[1].Path) })
-	c.start()
+	crashBefore(c, 1, func() { mount = unmount(t, c.Opts.DataDirs[1].Path) })
+	c.Start()
 	standIns := func() int {
-		names, err := filepath.Glob(filepath.Join(c.opts.DataDirs[0].Path, datadir.ReplicasDir, "*.away", datadir.SalvageFile))
+		names, err := filepath.Glob(filepath.Join(c.Opts.DataDirs[0].Path, datadir.ReplicasDir, "*.away", datadir.SalvageFile))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return len(names)
 	}
 	here := proto.GPID{App: 1}
-	for !c.node.Holds(here) {
+	for !c.Node.Holds(here) {
 		here.Part++
 	}
 	testenv.Eventually(t, here.String()+" is served", func() bool { // those before it may be on the disk that is lost
-		return c.node.Serves(here)
+		return c.Node.Serves(here)
 	})
 	key := "a"
-	for g, _ := partOf(1, 4, key); g != here; g, _ = partOf(1, 4, key) {
+	for g, _ := fixture.PartOf(1, 4, key); g != here; g, _ = fixture.PartOf(1, 4, key) {
 		key += "a"
 	}
-	cl = c.dial()
-	_, hash := partOf(1, 4, key)
-	for written := 0; written < 2*int(c.opts.Log.TotalSize); written += len(value) {
+	cl = c.Dial()
+	_, hash := fixture.PartOf(1, 4, key)
+	for written := 0; written < 2*int(c.Opts.Log.TotalSize); written += len(value) {
 		testenv.Eventually(t, "the log has room", func() bool {
-			r := cl.call(proto.CodePut, here, hash, putArgs(key, "", value))
+			r := cl.Call(proto.CodePut, here, hash, fixture.PutArgs(key, "", value))
 			return r.Code() == proto.ErrOK
 		})
 	}
@@ -141,8 +144,8 @@ func TestLostReplicasLeaveTheLog(t *testing.T) {
 		t.Error("twice as much was written as the log may have, and it still has the lost replicas")
 	}
 	mount()
-	c.served(1, 4)
-	checkFill(c.dial(), 1, 4, 40, value)
+	c.Served(1, 4)
+	fixture.CheckFill(c.Dial(), 1, 4, 40, value)
 	if n := standIns(); n != 0 {
 		t.Errorf("%d stand-ins are left", n)
 	}
@@ -153,31 +156,31 @@ func TestLostReplicasLeaveTheLog(t *testing.T) {
 func TestMissingLogs(t *testing.T) {
 	t.Parallel()
 	logs := t.TempDir()
-	c := newCluster(t, 2, func(o *Options) { o.LogDir = logs })
-	c.table(1, 4, nil)
-	fill(c.dial(), 1, 4, 40, "v")
+	c := nodetest.NewCluster(t, 2, func(o *shard.Options) { o.LogDir = logs })
+	c.Table(1, 4, nil)
+	fixture.Fill(c.Dial(), 1, 4, 40, "v")
 	var mount func()
-	c.crashBefore(2, func() { mount = unmount(t, logs) })
-	if n, err := Start(c.opts); !errors.Is(err, datadir.ErrLogsAway) || !strings.Contains(err.Error(), logs) {
+	crashBefore(c, 2, func() { mount = unmount(t, logs) })
+	if n, err := shard.Start(c.Opts); !errors.Is(err, datadir.ErrLogsAway) || !strings.Contains(err.Error(), logs) {
 		t.Fatalf("started: %v, %v", n != nil, err)
 	}
 	mount()
-	c.start()
-	c.served(1, 4)
-	checkFill(c.dial(), 1, 4, 40, "v")
+	c.Start()
+	c.Served(1, 4)
+	fixture.CheckFill(c.Dial(), 1, 4, 40, "v")
 }
 
 // When log.dir is changed after a crash the logs are found where they were, and then deleted there.
 func TestLogsElsewhere(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, twoDisks(t))
-	c.table(1, 4, nil)
-	fill(c.dial(), 1, 4, 40, "v")
-	c.crashBefore(2, func() { c.opts.LogDir = t.TempDir() })
-	c.start()
-	c.served(1, 4)
-	checkFill(c.dial(), 1, 4, 40, "v")
-	former := filepath.Join(c.opts.DataDirs[0].Path, datadir.LogsDir)
+	c := nodetest.NewCluster(t, 2, nodetest.TwoDisks(t))
+	c.Table(1, 4, nil)
+	fixture.Fill(c.Dial(), 1, 4, 40, "v")
+	crashBefore(c, 2, func() { c.Opts.LogDir = t.TempDir() })
+	c.Start()
+	c.Served(1, 4)
+	fixture.CheckFill(c.Dial(), 1, 4, 40, "v")
+	former := filepath.Join(c.Opts.DataDirs[0].Path, datadir.LogsDir)
 	if names, err := disk.OS().List(former); err != nil || len(names) > 0 {
 		t.Errorf("%s has %q, %v", former, names, err)
 	}

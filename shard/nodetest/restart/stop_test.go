@@ -1,4 +1,4 @@
-package shard
+package restart
 
 import (
 	"strconv"
@@ -6,24 +6,26 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Clients stream increments through both shards while the server stops. Each must get an answer to
 // every request up to the one that the notice names, and no later request may be executed.
 func TestStopLeavesNoOutcomeUnknown(t *testing.T) {
 	const shards, partitions, clients, window = 2, 4, 8, 32
-	c := newCluster(t, shards)
-	c.table(1, partitions, nil)
+	c := nodetest.NewCluster(t, shards)
+	c.Table(1, partitions, nil)
 	executed := make([]int, clients)
 	var streaming, ended sync.WaitGroup
 	for i := range clients {
-		client, key := c.dialShard(i%shards), strconv.Itoa(i/shards)
-		client.put(1, partitions, key, strconv.Itoa(i), "0")
-		g, hash := partOf(1, partitions, key)
+		client, key := c.DialShard(i%shards), strconv.Itoa(i/shards)
+		client.Put(1, partitions, key, strconv.Itoa(i), "0")
+		g, hash := fixture.PartOf(1, partitions, key)
 		send := func() {
-			client.add(proto.CodeIncr, g, hash, incrArgs(key, strconv.Itoa(i), 1))
-			_, _ = client.conn.Write(client.out) // fails once the server has closed
-			client.out = client.out[:0]
+			client.Add(proto.CodeIncr, g, hash, fixture.IncrArgs(key, strconv.Itoa(i), 1))
+			_, _ = client.Conn.Write(client.Out) // fails once the server has closed
+			client.Out = client.Out[:0]
 		}
 		streaming.Add(1)
 		ended.Go(func() {
@@ -32,7 +34,7 @@ func TestStopLeavesNoOutcomeUnknown(t *testing.T) {
 			}
 			streaming.Done()
 			for answered := int32(1); ; answered++ { // the first one was the put
-				reply, err := client.read()
+				reply, err := client.Read()
 				if err != nil {
 					t.Errorf("client %d: the connection ended without a notice: %v", i, err)
 					return
@@ -54,20 +56,20 @@ func TestStopLeavesNoOutcomeUnknown(t *testing.T) {
 			}
 		})
 	}
-	idle := c.dial()
-	idle.put(1, partitions, "idle", "", "")
+	idle := c.Dial()
+	idle.Put(1, partitions, "idle", "", "")
 	streaming.Wait()
-	c.restart(shards)
+	c.Restart(shards)
 	ended.Wait()
-	reply := idle.recv()
-	if notice, ok := reply.ClosingNotice(); !ok || notice.LastRead != idle.seq {
-		t.Errorf("an idle client got %+v, want a notice after request %d", reply, idle.seq)
+	reply := idle.Recv()
+	if notice, ok := reply.ClosingNotice(); !ok || notice.LastRead != idle.Seq {
+		t.Errorf("an idle client got %+v, want a notice after request %d", reply, idle.Seq)
 	}
 
-	c.served(1, partitions)
-	reader := c.dial()
+	c.Served(1, partitions)
+	reader := c.Dial()
 	for i, want := range executed {
-		if got, _ := reader.get(1, partitions, strconv.Itoa(i/shards), strconv.Itoa(i)); got != strconv.Itoa(want) {
+		if got, _ := reader.Get(1, partitions, strconv.Itoa(i/shards), strconv.Itoa(i)); got != strconv.Itoa(want) {
 			t.Errorf("client %d: the counter is %s after %d successful increments", i, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package shard
+package rights
 
 import (
 	"bytes"
@@ -9,13 +9,16 @@ import (
 	"pegasus/engine/encryption"
 	"pegasus/netcore/access"
 	"pegasus/netcore/testenv"
+	"pegasus/shard"
 	"pegasus/shard/internal/request/auth"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // readBook reads the ACL cache of a test node, encrypted or not.
 func readBook(path string) (*access.Snapshot, error) {
 	dir := filepath.Dir(path)
-	vault, err := encryption.Unlock([]string{dir}, "", baseOptions(dir, 1, 0).Masters, false)
+	vault, err := encryption.Unlock([]string{dir}, "", nodetest.BaseOptions(dir, 1, 0).Masters, false)
 	if err != nil {
 		return nil, err
 	}
@@ -30,16 +33,16 @@ func readBook(path string) (*access.Snapshot, error) {
 // The book is encrypted at the first start with encryption, before any meta server answers.
 func TestBookIsEncryptedAtRest(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, guarded(t, access.Required), func(o *Options) { o.Encrypt = false })
-	path := filepath.Join(c.dir, auth.ACLCacheFile)
+	c := nodetest.NewCluster(t, 1, nodetest.Guarded(t, access.Required), func(o *shard.Options) { o.Encrypt = false })
+	path := filepath.Join(c.Dir, auth.ACLCacheFile)
 	store := func(b *access.Snapshot) {
-		c.tell(b)
+		c.Tell(b)
 		testenv.Eventually(t, "the book to be written", func() bool {
 			stored, err := readBook(path)
 			return err == nil && stored.Revision == b.Revision
 		})
 	}
-	book := bookOf(t, 5)
+	book := fixture.BookOf(t, 5)
 	exposed := func() bool {
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -51,17 +54,17 @@ func TestBookIsEncryptedAtRest(t *testing.T) {
 	if !exposed() {
 		t.Fatal("the test does not find the secrets in a plain book")
 	}
-	c.meta.with(func() { c.meta.silent = true })
-	c.opts.Encrypt = true
+	c.Meta.With(func() { c.Meta.Silent = true })
+	c.Opts.Encrypt = true
 	for range 2 { // the second start reads the encrypted file
-		guarded(t, access.Required)(&c.opts)
-		c.restart(1)
-		if _, err := c.enter("reader", "reader"); err != nil || exposed() {
+		nodetest.Guarded(t, access.Required)(&c.Opts)
+		c.Restart(1)
+		if _, err := c.Enter("reader", "reader"); err != nil || exposed() {
 			t.Fatalf("login: %v; secrets readable: %v", err, exposed())
 		}
 	}
-	c.meta.with(func() { c.meta.silent = false })
-	c.restart(1)
+	c.Meta.With(func() { c.Meta.Silent = false })
+	c.Restart(1)
 	changed := *book
 	changed.Revision++
 	store(&changed)

@@ -1,4 +1,4 @@
-package shard
+package rights
 
 import (
 	"testing"
@@ -6,32 +6,34 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // memberRole is another server of the cluster.
-var memberRole = role{name: login.MemberName, admin: true}
+var memberRole = fixture.Role{Name: login.MemberName, Admin: true}
 
-func (c *cluster) enterAs(r role) *testClient {
-	c.t.Helper()
-	password := r.name
+func enterAs(c *nodetest.Cluster, r fixture.Role) *fixture.Client {
+	c.T.Helper()
+	password := r.Name
 	if r == memberRole {
-		password = testSecret
+		password = fixture.Secret
 	}
-	cl, err := c.enter(r.name, password)
+	cl, err := c.Enter(r.Name, password)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return cl
 }
 
 // callClaiming sends a request that is marked as relayed for user.
-func (c *testClient) callClaiming(user string, code proto.Code, g proto.GPID, args func([]byte) []byte) proto.ErrCode {
-	c.t.Helper()
-	c.seq++
-	out, mark := proto.AppendRequest(nil, code, g, c.seq, requestTimeoutMS, 0)
-	c.out = proto.FinishRelayed(args(out), mark, user)
-	c.flush()
-	reply := c.recv()
+func callClaiming(c *fixture.Client, user string, code proto.Code, g proto.GPID, args func([]byte) []byte) proto.ErrCode {
+	c.T.Helper()
+	c.Seq++
+	out, mark := proto.AppendRequest(nil, code, g, c.Seq, fixture.RequestTimeoutMS, 0)
+	c.Out = proto.FinishRelayed(args(out), mark, user)
+	c.Flush()
+	reply := c.Recv()
 	return reply.Code()
 }
 
@@ -45,32 +47,32 @@ func TestOnlyServersMayClaimAUser(t *testing.T) {
 		gpid proto.GPID
 		args func([]byte) []byte
 	}{
-		{proto.CodeGet, part0, keyArgs("h", "s")},
-		{proto.CodePut, part0, putArgs("h", "s", "v")},
-		{proto.CodeGet, proto.GPID{App: 1, Part: 1}, keyArgs("h", "s")},
-		{proto.CodeRedisWrite, proto.GPID{App: 1, Part: 1}, redisArgs("h", "incr", "h")},
-		{proto.CodeQueryDiskInfo, proto.GPID{}, noArgs},
+		{proto.CodeGet, fixture.Part0, fixture.KeyArgs("h", "s")},
+		{proto.CodePut, fixture.Part0, fixture.PutArgs("h", "s", "v")},
+		{proto.CodeGet, proto.GPID{App: 1, Part: 1}, fixture.KeyArgs("h", "s")},
+		{proto.CodeRedisWrite, proto.GPID{App: 1, Part: 1}, fixture.RedisArgs("h", "incr", "h")},
+		{proto.CodeQueryDiskInfo, proto.GPID{}, fixture.NoArgs},
 		{proto.CodeCLICall, proto.GPID{}, command},
-		{proto.CodeLearn, proto.GPID{}, noArgs},
+		{proto.CodeLearn, proto.GPID{}, fixture.NoArgs},
 	}
-	senders := append([]role{memberRole}, roles...)
-	claims := append([]role{{name: "unknown"}}, senders...)
+	senders := append([]fixture.Role{memberRole}, fixture.Roles...)
+	claims := append([]fixture.Role{{Name: "unknown"}}, senders...)
 	for _, mode := range []access.Mode{access.Required, access.Allowed} {
-		c := newCluster(t, 2, guarded(t, mode))
-		c.table(1, 2, nil)
-		c.tell(bookOf(t, 5))
+		c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, mode))
+		c.Table(1, 2, nil)
+		c.Tell(fixture.BookOf(t, 5))
 		for _, sender := range senders {
-			cl := c.enterAs(sender)
+			cl := enterAs(c, sender)
 			for _, claim := range claims {
 				effective := sender
 				if sender == memberRole {
 					effective = claim
 				}
-				unrestricted := effective == memberRole || mode == access.Allowed && effective.name == ""
+				unrestricted := effective == memberRole || mode == access.Allowed && effective.Name == ""
 				for _, q := range requests {
-					got := cl.callClaiming(claim.name, q.code, q.gpid, q.args)
-					if want := unrestricted || effective.may(q.code.Need()); (got != proto.ErrACLDeny) != want {
-						t.Errorf("logins %v: %v for %v by %q claiming %q: %v", mode, q.code, q.gpid, sender.name, claim.name, got)
+					got := callClaiming(cl, claim.Name, q.code, q.gpid, q.args)
+					if want := unrestricted || effective.May(q.code.Need()); (got != proto.ErrACLDeny) != want {
+						t.Errorf("logins %v: %v for %v by %q claiming %q: %v", mode, q.code, q.gpid, sender.Name, claim.Name, got)
 					}
 				}
 			}
@@ -81,39 +83,39 @@ func TestOnlyServersMayClaimAUser(t *testing.T) {
 // A frame of the protocol between servers claims to come from one. No user's login is enough.
 func TestUsersCannotSendPeerFrames(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, guarded(t, access.Required))
-	c.tell(bookOf(t, 5))
-	for _, r := range roles {
-		cl := c.enterAs(r)
+	c := nodetest.NewCluster(t, 1, nodetest.Guarded(t, access.Required))
+	c.Tell(fixture.BookOf(t, 5))
+	for _, r := range fixture.Roles {
+		cl := enterAs(c, r)
 		out, mark := proto.AppendPeerFrame(nil, proto.PeerIntro, 0, 1)
 		frame := proto.FinishPeerFrame(proto.Marshal(out, &proto.NodeIntro{}), mark)
-		cl.out = frame[:len(frame)-1] // incomplete, so that only the sender is a reason to refuse it
-		cl.flush()
-		cl.closed()
+		cl.Out = frame[:len(frame)-1] // incomplete, so that only the sender is a reason to refuse it
+		cl.Flush()
+		cl.Closed()
 	}
 }
 
 // One connection alternates between tables; rights on one must not carry over to the other.
 func TestRightsAreCheckedPerTable(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, guarded(t, access.Required))
+	c := nodetest.NewCluster(t, 1, nodetest.Guarded(t, access.Required))
 	owners := []string{"reader", "writer"}
 	for i, owner := range owners {
-		c.table(int32(1+i), 1, map[string]string{access.AllowedEnv: owner})
+		c.Table(int32(1+i), 1, map[string]string{access.AllowedEnv: owner})
 	}
-	book := bookOf(t, 5)
+	book := fixture.BookOf(t, 5)
 	book.Grants = nil
-	c.tell(book)
-	for _, r := range roles {
-		cl := c.enterAs(r)
+	c.Tell(book)
+	for _, r := range fixture.Roles {
+		cl := enterAs(c, r)
 		for i := range 4 {
 			g, want := proto.GPID{App: int32(1 + i%2)}, proto.ErrACLDeny
-			if r.admin || r.name == owners[i%2] {
+			if r.Admin || r.Name == owners[i%2] {
 				want = proto.ErrOK
 			}
-			get, put := cl.call(proto.CodeGet, g, 0, keyArgs("h", "s")), cl.call(proto.CodePut, g, 0, putArgs("h", "s", "v"))
+			get, put := cl.Call(proto.CodeGet, g, 0, fixture.KeyArgs("h", "s")), cl.Call(proto.CodePut, g, 0, fixture.PutArgs("h", "s", "v"))
 			if get.Code() != want || put.Code() != want {
-				t.Errorf("%q on table %d: get %v, put %v, want %v", r.name, g.App, get.Code(), put.Code(), want)
+				t.Errorf("%q on table %d: get %v, put %v, want %v", r.Name, g.App, get.Code(), put.Code(), want)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package shard
+package rights
 
 import (
 	"encoding/base64"
@@ -18,22 +18,25 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard"
 	"pegasus/shard/admin"
 	"pegasus/shard/internal/request/auth"
+	"pegasus/shard/nodetest"
+	"pegasus/shard/nodetest/fixture"
 )
 
 // Every role tries every request of a replica server; the declared permission decides.
 func TestRightsOfEverybody(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, guarded(t, access.Required))
-	c.table(1, 2, nil)
-	c.tell(bookOf(t, 5))
-	for _, r := range roles {
-		cl, err := c.enter(r.name, r.name)
+	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required))
+	c.Table(1, 2, nil)
+	c.Tell(fixture.BookOf(t, 5))
+	for _, r := range fixture.Roles {
+		cl, err := c.Enter(r.Name, r.Name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		who := r.name
+		who := r.Name
 		if who == "" {
 			who = "nobody"
 		}
@@ -41,7 +44,7 @@ func TestRightsOfEverybody(t *testing.T) {
 			if code == proto.CodeNegotiation || code == proto.CodeCLICall {
 				continue
 			}
-			if denied := c.denies(&r, code); denied == r.may(code.Need()) && code != proto.CodeClearScanner { // that has no reply
+			if denied := denies(c, &r, code); denied == r.May(code.Need()) && code != proto.CodeClearScanner { // that has no reply
 				t.Errorf("%s by %s: denied is %v", code, who, denied)
 			}
 		}
@@ -50,8 +53,8 @@ func TestRightsOfEverybody(t *testing.T) {
 				t.Errorf("%s does not say what it needs", name)
 			}
 			cmd := &proto.Command{Cmd: name}
-			reply := cl.call(proto.CodeCLICall, proto.GPID{}, 0, func(b []byte) []byte { return proto.AppendArgs(b, cmd, 1) })
-			if denied := reply.Code() == proto.ErrACLDeny; denied == r.may(command.Need()) {
+			reply := cl.Call(proto.CodeCLICall, proto.GPID{}, 0, func(b []byte) []byte { return proto.AppendArgs(b, cmd, 1) })
+			if denied := reply.Code() == proto.ErrACLDeny; denied == r.May(command.Need()) {
 				t.Errorf("remote command %s by %s: %v", name, who, reply.Code())
 			}
 		}
@@ -59,11 +62,11 @@ func TestRightsOfEverybody(t *testing.T) {
 			if need.On == proto.ScopeUnset {
 				t.Errorf("%s does not say what it needs", path)
 			}
-			status, _ := c.pageBy(path, basicOf(r.name))
+			status, _ := pageBy(c, path, basicOf(r.Name))
 			want := 0 // it does not matter
 			switch {
-			case r.may(need):
-			case r.name == "":
+			case r.May(need):
+			case r.Name == "":
 				want = 401
 			default:
 				want = 403
@@ -73,27 +76,27 @@ func TestRightsOfEverybody(t *testing.T) {
 			}
 		}
 	}
-	c.quiet()
+	c.Quiet()
 }
 
 // denies reports whether an RPC is denied to a role. A request without arguments may have no reply,
 // so another request follows it.
-func (c *cluster) denies(r *role, code proto.Code) bool {
-	c.t.Helper()
-	cl, err := c.enter(r.name, r.name)
+func denies(c *nodetest.Cluster, r *fixture.Role, code proto.Code) bool {
+	c.T.Helper()
+	cl, err := c.Enter(r.Name, r.Name)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	defer cl.conn.Close()
-	g := part0
+	defer cl.Conn.Close()
+	g := fixture.Part0
 	if !code.IsData() && code != proto.CodeChanges && code != proto.CodeRedisWait {
 		g = proto.GPID{}
 	}
-	first := cl.add(code, g, 0, noArgs)
-	last := cl.add(proto.CodeGet, part0, 0, keyArgs("h", "s"))
-	cl.flush()
+	first := cl.Add(code, g, 0, fixture.NoArgs)
+	last := cl.Add(proto.CodeGet, fixture.Part0, 0, fixture.KeyArgs("h", "s"))
+	cl.Flush()
 	for {
-		switch reply := cl.recv(); reply.Seq {
+		switch reply := cl.Recv(); reply.Seq {
 		case first:
 			return reply.Code() == proto.ErrACLDeny
 		case last:
@@ -110,27 +113,27 @@ func basicOf(name string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+name))
 }
 
-func (c *cluster) pageBy(path, authorization string) (status int, body string) {
-	c.t.Helper()
-	req, err := http.NewRequest("GET", "http://"+c.opts.Listen+path, nil)
+func pageBy(c *nodetest.Cluster, path, authorization string) (status int, body string) {
+	c.T.Helper()
+	req, err := http.NewRequest("GET", "http://"+c.Opts.Listen+path, nil)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	if authorization != "" {
 		req.Header.Set("Authorization", authorization)
 	}
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: testenv.Timeout}
 	resp, err := client.Do(req)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	if asks := resp.Header.Get("WWW-Authenticate") != ""; asks != (resp.StatusCode == 401) {
-		c.t.Errorf("%s: %d, asks for a login: %v", path, resp.StatusCode, asks)
+		c.T.Errorf("%s: %d, asks for a login: %v", path, resp.StatusCode, asks)
 	}
 	return resp.StatusCode, string(b)
 }
@@ -140,28 +143,28 @@ func (c *cluster) pageBy(path, authorization string) (status int, body string) {
 func TestRightsChange(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "audit")
-	c := newCluster(t, 2, guarded(t, access.Required), func(o *Options) {
+	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required), func(o *shard.Options) {
 		var err error
 		if o.Audit, err = audit.Open(audit.Options{Path: log}); err != nil {
 			t.Fatal(err)
 		}
 	})
-	defer c.opts.Audit.Close()
-	c.table(1, 1, nil)
-	book := bookOf(t, 5)
-	c.tell(book)
-	enter := func(name string) *testClient {
+	defer c.Opts.Audit.Close()
+	c.Table(1, 1, nil)
+	book := fixture.BookOf(t, 5)
+	c.Tell(book)
+	enter := func(name string) *fixture.Client {
 		t.Helper()
-		cl, err := c.enter(name, name)
+		cl, err := c.Enter(name, name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return cl
 	}
 	reader, writer := enter("reader"), enter("writer")
-	expect := func(what string, cl *testClient, get, put proto.ErrCode) {
+	expect := func(what string, cl *fixture.Client, get, put proto.ErrCode) {
 		t.Helper()
-		if g, p := cl.code(proto.CodeGet, keyArgs("h", "s")), cl.code(proto.CodePut, putArgs("h", "s", "v")); g != get || p != put {
+		if g, p := cl.Code(proto.CodeGet, fixture.KeyArgs("h", "s")), cl.Code(proto.CodePut, fixture.PutArgs("h", "s", "v")); g != get || p != put {
 			t.Errorf("%s: get %v, put %v, want %v and %v", what, g, p, get, put)
 		}
 	}
@@ -171,40 +174,40 @@ func TestRightsChange(t *testing.T) {
 	changed := *book
 	changed.Revision = 6
 	changed.Grants = []access.Grant{{To: "reader", On: "t", Rights: proto.RightWrite}}
-	c.tell(&changed)
+	c.Tell(&changed)
 	expect("a reader who may only write now", reader, proto.ErrACLDeny, proto.ErrOK)
 	expect("a writer who may nothing now", writer, proto.ErrACLDeny, proto.ErrACLDeny)
 
-	c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 2, Access: proto.Marshal(nil, book)}) // is late
-	c.meta.setEnvs(1, map[string]string{access.AllowedEnv: "writer, other"})
-	testenv.Eventually(t, "the table names its users", func() bool { return writer.code(proto.CodeGet, keyArgs("h", "s")) == proto.ErrOK })
+	c.Meta.Push(proto.PeerAssign, &proto.Assignments{Revision: 2, Access: proto.Marshal(nil, book)}) // is late
+	c.Meta.SetEnvs(1, map[string]string{access.AllowedEnv: "writer, other"})
+	testenv.Eventually(t, "the table names its users", func() bool { return writer.Code(proto.CodeGet, fixture.KeyArgs("h", "s")) == proto.ErrOK })
 	expect("a user whom the table names", writer, proto.ErrOK, proto.ErrOK)
 	expect("with a grant of his own", reader, proto.ErrACLDeny, proto.ErrOK)
 
 	without := changed
 	without.Revision, without.Users = 7, changed.Users[:1]
-	c.tell(&without)
-	writer.closed()
+	c.Tell(&without)
+	writer.Closed()
 	expect("who is left", reader, proto.ErrACLDeny, proto.ErrOK)
-	if _, err := c.enter("writer", "writer"); err == nil {
+	if _, err := c.Enter("writer", "writer"); err == nil {
 		t.Error("a user who was removed can log in")
 	}
 
 	testenv.Eventually(t, "the book is on the disk", func() bool {
-		b, err := readBook(filepath.Join(c.dir, auth.ACLCacheFile))
+		b, err := readBook(filepath.Join(c.Dir, auth.ACLCacheFile))
 		return err == nil && b.Revision == 7
 	})
-	c.meta.with(func() { c.meta.silent = true })
-	door := c.opts.Login
-	guarded(t, access.Required)(&c.opts) // it knows nothing yet
-	if c.opts.Login == door {
+	c.Meta.With(func() { c.Meta.Silent = true })
+	door := c.Opts.Login
+	nodetest.Guarded(t, access.Required)(&c.Opts) // it knows nothing yet
+	if c.Opts.Login == door {
 		t.Fatal("the door is the same")
 	}
-	c.restart(1)
-	if _, err := c.enter("reader", "reader"); err != nil {
+	c.Restart(1)
+	if _, err := c.Enter("reader", "reader"); err != nil {
 		t.Errorf("after a restart without a meta: %v", err)
 	}
-	if err := c.opts.Audit.Close(); err != nil {
+	if err := c.Opts.Audit.Close(); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(log)
@@ -225,30 +228,30 @@ func TestRightsChange(t *testing.T) {
 // logged; an authenticated one has only its grants.
 func TestLoginsAllowed(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, guarded(t, access.Allowed))
-	c.table(1, 1, nil)
-	c.tell(bookOf(t, 5))
-	stranger := c.dial()
-	if get, put := stranger.code(proto.CodeGet, keyArgs("h", "s")), stranger.code(proto.CodePut, putArgs("h", "s", "v")); get != proto.ErrOK || put != proto.ErrOK {
+	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Allowed))
+	c.Table(1, 1, nil)
+	c.Tell(fixture.BookOf(t, 5))
+	stranger := c.Dial()
+	if get, put := stranger.Code(proto.CodeGet, fixture.KeyArgs("h", "s")), stranger.Code(proto.CodePut, fixture.PutArgs("h", "s", "v")); get != proto.ErrOK || put != proto.ErrOK {
 		t.Errorf("who has not logged in: %v, %v", get, put)
 	}
-	reader, err := c.enter("reader", "reader")
+	reader, err := c.Enter("reader", "reader")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if code := reader.code(proto.CodePut, putArgs("h", "s", "v")); code != proto.ErrACLDeny {
+	if code := reader.Code(proto.CodePut, fixture.PutArgs("h", "s", "v")); code != proto.ErrACLDeny {
 		t.Errorf("who has logged in: %v", code)
 	}
 	without := func() (n float64) {
-		_, text := c.pageBy("/metrics", basicOf("root"))
+		_, text := pageBy(c, "/metrics", basicOf("root"))
 		for i := range 2 {
-			v, _ := sample(text, fmt.Sprintf(`pegasus_sessions_without_login{shard="%d"}`, i))
+			v, _ := fixture.Sample(text, fmt.Sprintf(`pegasus_sessions_without_login{shard="%d"}`, i))
 			n += v
 		}
 		return n
 	}
 	testenv.Eventually(t, "who has not logged in is counted", func() bool { return without() == 1 })
-	_, body := c.pageBy("/clients", basicOf("root"))
+	_, body := pageBy(c, "/clients", basicOf("root"))
 	for _, want := range []string{
 		`{"host":"127.0.0.1","user":"","login":"","tls":false,"protocol":"client","connections":1,"memory_bytes":0}`,
 		`{"host":"127.0.0.1","user":"reader","login":"password","tls":false,"protocol":"client","connections":1,"memory_bytes":0}`,
@@ -257,11 +260,11 @@ func TestLoginsAllowed(t *testing.T) {
 			t.Errorf("/clients lacks %s:\n%s", want, body)
 		}
 	}
-	if err := stranger.logIn("reader", "reader"); err != nil {
+	if err := stranger.LogIn("reader", "reader"); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "who logs in late is not counted any more", func() bool { return without() == 0 })
-	if code := stranger.code(proto.CodePut, putArgs("h", "s", "v")); code != proto.ErrACLDeny {
+	if code := stranger.Code(proto.CodePut, fixture.PutArgs("h", "s", "v")); code != proto.ErrACLDeny {
 		t.Errorf("after the login: %v", code)
 	}
 }
@@ -269,65 +272,65 @@ func TestLoginsAllowed(t *testing.T) {
 // Invalid input in place of a login ends only the sender's connection.
 func TestStrangersAtTheDoor(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, guarded(t, access.Required))
-	c.table(1, 1, nil)
-	c.tell(bookOf(t, 5))
-	writer, err := c.enter("writer", "writer")
+	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required))
+	c.Table(1, 1, nil)
+	c.Tell(fixture.BookOf(t, 5))
+	writer, err := c.Enter("writer", "writer")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rnd := rand.New(rand.NewPCG(11, 12))
 	for i := range 60 {
-		cl := c.dial()
+		cl := c.Dial()
 		switch i % 5 {
 		case 0: // a step that does not belong here
 			q := &proto.NegotiationRequest{Status: proto.NegotiationStatus(3 + rnd.IntN(7)), Msg: []byte("n,,n=writer,r=x")}
-			if r := cl.step(q); r.Status != proto.SASLAuthFail {
+			if r := cl.Step(q); r.Status != proto.SASLAuthFail {
 				t.Errorf("%+v is answered %+v", q, r)
 			}
-			cl.closed()
+			cl.Closed()
 		case 1: // undecodable arguments
 			junk := make([]byte, rnd.IntN(40))
 			for i := range junk {
 				junk[i] = byte(rnd.Uint32())
 			}
-			cl.add(proto.CodeNegotiation, proto.GPID{}, 0, func(b []byte) []byte { return append(b, junk...) })
-			cl.flush()
+			cl.Add(proto.CodeNegotiation, proto.GPID{}, 0, func(b []byte) []byte { return append(b, junk...) })
+			cl.Flush()
 		case 3: // a frame that would take much memory
-			cl.add(proto.CodePut, part0, 0, putArgs("h", "s", strings.Repeat("v", auth.MaxPreLoginFrame)))
-			if _, err := cl.conn.Write(cl.out[:100]); err != nil {
+			cl.Add(proto.CodePut, fixture.Part0, 0, fixture.PutArgs("h", "s", strings.Repeat("v", auth.MaxPreLoginFrame)))
+			if _, err := cl.Conn.Write(cl.Out[:100]); err != nil {
 				t.Fatal(err)
 			}
-			cl.closed()
+			cl.Closed()
 		case 2: // as another server
-			if _, err := cl.conn.Write([]byte("PGSR0123456789012345678901234567890123456789")); err != nil {
+			if _, err := cl.Conn.Write([]byte("PGSR0123456789012345678901234567890123456789")); err != nil {
 				t.Fatal(err)
 			}
-			cl.closed()
+			cl.Closed()
 		default: // a request in the middle of a login is served when that has ended
 			p, err := login.NewPassword("reader", "reader")
 			if err != nil {
 				t.Fatal(err)
 			}
-			cl.step(&proto.NegotiationRequest{Status: proto.SASLSelectMechanisms, Msg: []byte(login.SCRAM)})
+			cl.Step(&proto.NegotiationRequest{Status: proto.SASLSelectMechanisms, Msg: []byte(login.SCRAM)})
 			first, err := p.Begin().Step(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			step := cl.add(proto.CodeNegotiation, proto.GPID{}, 0, func(b []byte) []byte {
+			step := cl.Add(proto.CodeNegotiation, proto.GPID{}, 0, func(b []byte) []byte {
 				return proto.AppendArgs(b, &proto.NegotiationRequest{Status: proto.SASLInitiate, Msg: first}, 1)
 			})
-			get := cl.add(proto.CodeGet, part0, 0, keyArgs("h", "s"))
-			cl.flush()
-			if r := cl.recv(); r.Seq != step || r.Code() != proto.ErrOK {
+			get := cl.Add(proto.CodeGet, fixture.Part0, 0, fixture.KeyArgs("h", "s"))
+			cl.Flush()
+			if r := cl.Recv(); r.Seq != step || r.Code() != proto.ErrOK {
 				t.Errorf("the step: %v", r.Code())
 			}
-			if r := cl.recv(); r.Seq != get || r.Code() != proto.ErrACLDeny {
+			if r := cl.Recv(); r.Seq != get || r.Code() != proto.ErrACLDeny {
 				t.Errorf("a get before the login has ended: %v", r.Code())
 			}
 		}
-		cl.conn.Close()
-		if code := writer.code(proto.CodePut, putArgs("h", "s", "v")); code != proto.ErrOK {
+		cl.Conn.Close()
+		if code := writer.Code(proto.CodePut, fixture.PutArgs("h", "s", "v")); code != proto.ErrOK {
 			t.Fatalf("after %d strangers a client gets %v", i+1, code)
 		}
 	}
@@ -337,11 +340,11 @@ func TestStrangersAtTheDoor(t *testing.T) {
 // foreign page cannot make a browser change anything.
 func TestWhoAsksForPages(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, guarded(t, access.Required))
-	c.tell(bookOf(t, 5))
+	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required))
+	c.Tell(fixture.BookOf(t, 5))
 	root := &access.Principal{Name: "root"}
-	token := "Bearer " + c.opts.Login.Token(root, time.Now().Add(time.Hour))
-	console := "http://" + c.opts.Metas[0]
+	token := "Bearer " + c.Opts.Login.Token(root, time.Now().Add(time.Hour))
+	console := "http://" + c.Opts.Metas[0]
 	for _, k := range []struct {
 		what, method, path string
 		header             map[string]string
@@ -358,14 +361,14 @@ func TestWhoAsksForPages(t *testing.T) {
 		{"one that another page wants", "GET", "/updateConfig", map[string]string{"Authorization": basicOf("root"), "Sec-Fetch-Site": "cross-site"}, 403},
 		{"one that the console wants", "GET", "/updateConfig", map[string]string{"Authorization": token, "Sec-Fetch-Site": "same-site", "Origin": console}, 200},
 	} {
-		req, err := http.NewRequest(k.method, "http://"+c.opts.Listen+k.path, nil)
+		req, err := http.NewRequest(k.method, "http://"+c.Opts.Listen+k.path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for name, value := range k.header {
 			req.Header.Set(name, value)
 		}
-		client := http.Client{Timeout: patience}
+		client := http.Client{Timeout: testenv.Timeout}
 		resp, err := client.Do(req)
 		if err != nil {
 			t.Fatalf("%s: %v", k.what, err)
@@ -383,9 +386,9 @@ func TestWhoAsksForPages(t *testing.T) {
 // A refusal is, byte for byte, that of a server of Apache Pegasus.
 func TestRecordedRefusal(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, guarded(t, access.Required))
-	c.table(4, 1, map[string]string{access.AllowedEnv: "alice"})
-	cl := c.dial()
+	c := nodetest.NewCluster(t, 1, nodetest.Guarded(t, access.Required))
+	c.Table(4, 1, map[string]string{access.AllowedEnv: "alice"})
+	cl := c.Dial()
 	for _, k := range []struct{ request, reply string }{
 		{
 			"5448465400000000000000300000000000000028000000000000000400000000000004b000007bbc000000000000000080010001000000115250435f525244425f" +
@@ -402,11 +405,11 @@ func TestRecordedRefusal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := cl.conn.Write(request); err != nil {
+		if _, err := cl.Conn.Write(request); err != nil {
 			t.Fatal(err)
 		}
 		reply := make([]byte, len(k.reply)/2)
-		if _, err := io.ReadFull(cl.in, reply); err != nil || hex.EncodeToString(reply) != k.reply {
+		if _, err := io.ReadFull(cl.In, reply); err != nil || hex.EncodeToString(reply) != k.reply {
 			t.Errorf("%x, %v, want %s", reply, err, k.reply)
 		}
 	}
