@@ -31,7 +31,7 @@ func ingesting(t *testing.T) (*group, *fixture.Loading) {
 	root, folder := WithFolder(t)
 	door := fixture.NewClientDoor(t)
 	// Another ballot would have records written.
-	g := newGroup(t, []int{1, 2, 1}, folder, door.Known, patientTiming)
+	g := newGroup(t, []int{1, 2, 1}, folder, Behind(door), patientTiming)
 	door.Of(g.meta)
 	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)

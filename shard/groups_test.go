@@ -19,7 +19,7 @@ import (
 	"pegasus/shard/nodetest/fixture"
 )
 
-var part0 = proto.GPID{App: 1}
+var part0 = fixture.Part0
 
 func TestGroupFillsUnderLoad(t *testing.T) {
 	t.Parallel()

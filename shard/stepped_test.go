@@ -49,7 +49,7 @@ const never = time.Hour
 
 func newStepped(t *testing.T, servers int, partitions int32, envs map[string]string, change func(*Options)) *stepped {
 	door := fixture.NewClientDoor(t)
-	g := newGroup(t, slices.Repeat([]int{1}, servers), quickly, door.Known, WithRedisPort(t), func(o *Options) {
+	g := newGroup(t, slices.Repeat([]int{1}, servers), quickly, Behind(door), WithRedisPort(t), func(o *Options) {
 		o.Redis.Tables = []string{"t"}
 		o.Timing.Beacon, o.Timing.Lease, o.Timing.Grace, o.Timing.Slow = 100*time.Millisecond, never, 2*never, never
 		o.AckTimeout, o.Limits.Time, o.Limits.ScanShare = never, timelimit.Lengthened(never), 100

@@ -23,6 +23,7 @@ import (
 	"pegasus/shard/nodetest/fixture"
 )
 
+// NodeOptions are BaseOptions with free ports. A fatal error of the node fails the test.
 func NodeOptions(t testing.TB, dir string, shards int, metas ...string) shard.Options {
 	o := BaseOptions(dir, shards, heldport.Take(t, shards+1), metas...)
 	o.OnFatal = func(err error) { t.Errorf("fatal: %v", err) }
@@ -74,6 +75,7 @@ func WithFolder(t testing.TB) (root string, change func(*shard.Options)) {
 	return root, func(o *shard.Options) { o.Backup = objstore.Backups{Providers: all, Root: "r"} }
 }
 
+// WithRedisPort gives the node a Redis port.
 func WithRedisPort(t *testing.T) func(*shard.Options) {
 	return func(o *shard.Options) { o.Redis.Listen = fmt.Sprintf("127.0.0.1:%d", heldport.Take(t, 1)) }
 }
@@ -85,4 +87,9 @@ func TwoDisks(t testing.TB) func(*shard.Options) {
 		o.DataDirs = []datadir.Spec{{Tag: "one", Path: o.DataDirs[0].Path}, {Tag: "two", Path: second}}
 		o.LogDir = o.DataDirs[0].Path
 	}
+}
+
+// Behind has the node reach its fake meta through a door for clients.
+func Behind(door *fixture.ClientDoor) func(*shard.Options) {
+	return func(o *shard.Options) { door.Known(&o.Metas) }
 }

@@ -95,7 +95,7 @@ func TestBulkLoadWithoutRoom(t *testing.T) {
 	dropped, own := leave(t, c, "9.0/7/1.sst", "x"), leave(t, c, fmt.Sprintf("1.1/%d/1.sst", l.Order.Load), "x")
 	l.Until(firstLoaded, c.Node.ID(), proto.LoadFetch, proto.LoadWaiting)
 	testenv.Eventually(t, "the load to tell unasked that it lacks room", func() bool {
-		return fixture.Get(c.Meta, func() proto.ErrCode { return c.Meta.Loads[fixture.LoadAt{firstLoaded, c.Node.ID()}].Err }) == proto.ErrDiskInsufficient
+		return fixture.Get(c.Meta, func() proto.ErrCode { return c.Meta.Loads[fixture.LoadAt{Part: firstLoaded, Node: c.Node.ID()}].Err }) == proto.ErrDiskInsufficient
 	})
 	if _, err := os.Stat(dropped); err == nil {
 		t.Error("the files of a load that was given up are kept")

@@ -21,7 +21,7 @@ func TestRecordedBulkLoad(t *testing.T) {
 	root, folder := nodetest.WithFolder(t)
 	bulkloadtest.Unpack(t, root)
 	door := fixture.NewClientDoor(t)
-	c := nodetest.NewCluster(t, 2, folder, door.Known)
+	c := nodetest.NewCluster(t, 2, folder, nodetest.Behind(door))
 	door.Of(c.Meta)
 	c.Table(1, bulkloadtest.Partitions, nil)
 	client := c.Dial()

@@ -33,7 +33,7 @@ type budgeted struct {
 
 func newBudgeted(t *testing.T) *budgeted {
 	door := fixture.NewClientDoor(t)
-	c := nodetest.NewCluster(t, 2, door.Known, nodetest.WithRedisPort(t), func(o *shard.Options) {
+	c := nodetest.NewCluster(t, 2, nodetest.Behind(door), nodetest.WithRedisPort(t), func(o *shard.Options) {
 		o.Redis.Tables = []string{"t"}
 		o.Limits.MaxReplies, o.Limits.MaxMemory = testReplies, testReplies+2*testKind
 	})

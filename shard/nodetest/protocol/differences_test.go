@@ -10,7 +10,7 @@ import (
 // Rows of the differences page are cited by number, so the numbers must be unique and ascending.
 func TestDifferencesAreNumbered(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../conf/docs/migrate/differences.md")
+	text, err := os.ReadFile("../../../conf/docs/migrate/differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}

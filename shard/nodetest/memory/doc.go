@@ -1,0 +1,3 @@
+// Package memory tests that requests, replies, transactions and scripts stay within the memory
+// budget of a replica server.
+package memory

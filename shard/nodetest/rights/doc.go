@@ -1,0 +1,3 @@
+// Package rights tests logins and authorization on a replica server, and its stored copy of the
+// users and grants.
+package rights
