@@ -180,6 +180,10 @@ var arrows = map[string][]string{
 	// server.
 	"shard/bulkfiles": {"engine/extsort", "engine/format/...", "engine/objstore", "engine", "engine/rocks", "netcore/..."},
 
+	// The tests inside shard use the fixture, so it must not import shard.
+	"shard/nodetest":         {"shard", "shard/nodetest/fixture", "shard/internal/storage/datadir", "consensus/...", "engine/...", "netcore/..."},
+	"shard/nodetest/fixture": {"shard/internal/storage/datadir", "consensus/split", "engine", "netcore/..."},
+
 	// The simulators run all that is pure, of servers, metas and clients: one partition, a cluster,
 	// and clusters that duplicate to each other.
 	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
@@ -289,7 +293,7 @@ var forAll = []string{"netcore/plantedbug", "netcore/varint"}
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim", "clientlib/shelltest"}
+var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/nodetest", "shard/sim", "clientlib/shelltest"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/txn", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/plantedbug", "netcore/varint", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}

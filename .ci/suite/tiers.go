@@ -17,6 +17,8 @@ const (
 	released = "clientlib/released"
 	interop  = "clientlib/interop"
 	browser  = "metasvc/console/browser"
+
+	nodeTests = "shard/nodetest" // its packages have only tests, which run the loops of shard
 )
 
 var (
@@ -57,7 +59,7 @@ func (t test) isHeavy() bool {
 
 // needsRaceDetector leaves out RocksDB, whose threads are invisible to the detector.
 func (t test) needsRaceDetector() bool {
-	return t.module == "." && t.tag != tagPlanted && (t.concurrent || slices.Contains(shared, t.folder)) &&
+	return t.module == "." && t.tag != tagPlanted && (t.concurrent || slices.Contains(shared, t.folder) || t.within(nodeTests)) &&
 		!t.within(".ci", "conf", "perf", e2e, released, "shard/sim", "engine/rocks", "engine/internal/enginetest")
 }
 
