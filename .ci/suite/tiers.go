@@ -35,7 +35,7 @@ var (
 	// longest packages start first, so that none of them runs alone at the end.
 	longest = []string{
 		"shard", "engine/rocks", "shard/sim", "shard/sim/serversim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/copies/transfer",
-		e2e + "/faults", e2e + "/keymoves", "perf/scenario", "conf",
+		nodeTests + "/protocol", nodeTests + "/restart", e2e + "/faults", e2e + "/keymoves", "perf/scenario", "conf",
 	}
 
 	// shared packages start no goroutine, but their objects are handed between goroutines.
