@@ -1,7 +1,7 @@
 // Command mutate measures how many small bugs the tests notice. It plants a seeded sample of
 // mutants in the given packages and lists those that no test fails for:
 //
-//	go run ./.ci/mutate -n 30 -tests ./shard ./shard/internal/request/writepath ./shard/redisserver
+//	go run ./.ci/mutate -n 30 -tests ./shard,./shard/nodetest/... ./shard/internal/request/writepath
 //
 // All mutants are compiled into each test binary at once, through an overlay, and an environment
 // variable activates one of them. So a mutant costs no build, and the working tree is not changed.
