@@ -24,7 +24,7 @@ type Repair struct {
 	Table *clientlib.Table
 	// DryRun only finds the misplaced records. Keep copies them without deleting the originals.
 	DryRun, Keep bool
-	OnConflict Conflict
+	OnConflict   Conflict
 	// OnSkip is called, one call at a time, for each record that is not moved, with the reason.
 	// With DryRun it is called for every misplaced record.
 	OnSkip func(key []byte, partition int, why string)
