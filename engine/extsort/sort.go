@@ -59,7 +59,8 @@ const (
 	minReadBuffer = 4 << 10
 	maxReadBuffer = 1 << 20
 
-	entrySize = 16
+	entrySize  = 16
+	smallInput = 64 << 10
 )
 
 // run is a sorted batch of records: its position in the input, and the offsets of its partitions.
@@ -105,9 +106,11 @@ func (s *Sorter) Add(source, part uint32, key, header, value []byte) error {
 		}
 	}
 	c := s.chunk
-	if c.arena == nil { // untouched pages take no memory
-		c.arena = make([]byte, 0, max(c.limit, size))
-		c.entries = make([]entry, 0, c.limit/(storedHeader+entrySize+len(header)+1))
+	// A small input grows by appending. A larger one gets the whole chunk at once, because further
+	// copies would exceed the memory; untouched pages take none.
+	if need := len(c.arena) + size; need > smallInput && cap(c.arena) < c.limit {
+		c.arena = append(make([]byte, 0, max(c.limit, need)), c.arena...)
+		c.entries = append(make([]entry, 0, c.limit/(storedHeader+entrySize+len(header)+1)), c.entries...)
 	}
 	if len(c.entries) == 0 {
 		c.common = append(c.common[:0], key...)
