@@ -27,9 +27,12 @@ func (p *geoExecutor) writeStrings(cmd *redis.Command, words [][]byte) verdict {
 			parts = append(parts, append([][]byte{words[0]}, part...))
 		}
 	}
-	a := pendingReply{isWrite: true, split: cmd.Split, parts: make([][]byte, len(parts))}
+	a := pendingReply{split: cmd.Split, parts: make([][]byte, len(parts))}
 	return p.writeAll(parts, func(t *geoindex.Tables, i int) (err error) {
 		_, a.parts[i], err = p.writeString(t, parts[i], cmd.Points)
+		if err == nil && a.parts[i][0] == '-' {
+			return encodedError(a.parts[i])
+		}
 		return err
 	}, func() []byte {
 		if cmd.Split == redis.Whole {
