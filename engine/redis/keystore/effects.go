@@ -2,7 +2,6 @@ package keystore
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 
 	"pegasus/engine"
@@ -54,10 +53,8 @@ func AppendNote(effects, note []byte) []byte { return (&write{value: note}).appe
 // NoteOf returns the note with which a list of effects begins, or nil.
 func NoteOf(effects []byte) (note []byte) {
 	if len(effects) > 2 && effects[1] == 0 {
-		size, n := binary.Uvarint(effects[2:])
-		if rest := effects[2+max(n, 0):]; size <= uint64(len(rest)) {
-			return rest[:size]
-		}
+		d := varint.Decoder{Rest: effects[2:]}
+		return d.Bytes()
 	}
 	return nil
 }
