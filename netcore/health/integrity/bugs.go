@@ -6,11 +6,9 @@ type Bug uint8
 
 // The bugs of the digest, the comparison, the repair and the scrub.
 const (
-	NoBug Bug = iota
-
-	IgnoreValue  // the digest leaves out values
-	IgnoreExpiry // the digest leaves out expiry times
-	IgnoreKey    // the digest leaves out keys
+	IgnoreValue  Bug = iota // the digest leaves out values
+	IgnoreExpiry            // the digest leaves out expiry times
+	IgnoreKey               // the digest leaves out keys
 
 	CompareAnyDecree // snapshots of different decrees are compared
 	IgnoreClocks     // a member that is ahead of the common time is compared
