@@ -29,10 +29,10 @@ const loadedCount = 1_000_000
 // ingesting is a group with a table of one partition, whose members are ready to load a file.
 func ingesting(t *testing.T) (*group, *fixture.Loading) {
 	root, folder := WithFolder(t)
-	door := fixture.NewClientDoor(t)
+	proxy := fixture.NewMetaProxy(t)
 	// Another ballot would have records written.
-	g := newGroup(t, []int{1, 2, 1}, folder, Behind(door), patientTiming)
-	door.Of(g.meta)
+	g := newGroup(t, []int{1, 2, 1}, folder, WithMetaProxy(proxy), patientTiming)
+	proxy.SetMeta(g.meta)
 	g.meta.GroupTable(1, 1, 3)
 	g.full(1, 1, 3)
 

@@ -29,7 +29,7 @@ func TestDetourKeepsPermissions(t *testing.T) {
 	g := newGroup(t, []int{1, 1}, patientTiming, Guarded(t, access.Required))
 	g.meta.GroupTable(1, 1, 2)
 	g.full(1, 1, 2)
-	book := fixture.BookOf(t, 5)
+	book := fixture.ACLSnapshot(t, 5)
 	for i := range book.Grants {
 		book.Grants[i].On = "*"
 	}

@@ -8,7 +8,8 @@ import (
 	"pegasus/shard/nodetest/fixture"
 )
 
-// patience is how long a test waits for a condition before it gives up; only a failing test ever waits so long.
+// patience is how long a test waits for a condition before it gives up; only a failing test ever
+// waits so long.
 const patience = testenv.Timeout
 
 // These are the functions of the same names in package nodetest, which imports this package and
@@ -16,7 +17,7 @@ const patience = testenv.Timeout
 var (
 	NewCluster    func(t testing.TB, shards int, change ...func(*Options)) *fixture.Cluster[Options, *Node]
 	NodeOptions   func(t testing.TB, dir string, shards int, metas ...string) Options
-	Behind        func(*fixture.ClientDoor) func(*Options)
+	WithMetaProxy func(*fixture.MetaProxy) func(*Options)
 	Guarded       func(testing.TB, access.Mode) func(*Options)
 	TwoDisks      func(testing.TB) func(*Options)
 	WithFolder    func(testing.TB) (root string, change func(*Options))

@@ -11,7 +11,7 @@ import (
 func TestMain(m *testing.M) {
 	shard.NewCluster = nodetest.NewCluster
 	shard.NodeOptions = nodetest.NodeOptions
-	shard.Behind = nodetest.Behind
+	shard.WithMetaProxy = nodetest.WithMetaProxy
 	shard.Guarded = nodetest.Guarded
 	shard.TwoDisks = nodetest.TwoDisks
 	shard.WithFolder = nodetest.WithFolder

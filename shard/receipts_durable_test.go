@@ -323,9 +323,9 @@ func TestSavedReceiptsAreEncryptedAndTiedToTheUser(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 1, Guarded(t, access.Required), func(o *Options) { o.Encrypt = encrypt })
 			c.Table(1, 1, nil)
-			c.Tell(fixture.BookOf(t, 1))
+			c.InstallACL(fixture.ACLSnapshot(t, 1))
 			as := func(user string) *fixture.Client {
-				cl, err := c.Enter(user, user)
+				cl, err := c.DialAs(user, user)
 				if err != nil {
 					t.Fatal(err)
 				}

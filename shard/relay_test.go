@@ -247,7 +247,7 @@ func TestRelayedForAUser(t *testing.T) {
 	if g.primary(part0) != first {
 		g.leadBy(first)
 	}
-	book := fixture.BookOf(t, 5)
+	book := fixture.ACLSnapshot(t, 5)
 	for i := range book.Grants {
 		book.Grants[i].On = "*"
 	}

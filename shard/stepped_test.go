@@ -48,8 +48,8 @@ func (p *pausedShard) step() {
 const never = time.Hour
 
 func newStepped(t *testing.T, servers int, partitions int32, envs map[string]string, change func(*Options)) *stepped {
-	door := fixture.NewClientDoor(t)
-	g := newGroup(t, slices.Repeat([]int{1}, servers), quickly, Behind(door), WithRedisPort(t), func(o *Options) {
+	proxy := fixture.NewMetaProxy(t)
+	g := newGroup(t, slices.Repeat([]int{1}, servers), quickly, WithMetaProxy(proxy), WithRedisPort(t), func(o *Options) {
 		o.Redis.Tables = []string{"t"}
 		o.Timing.Beacon, o.Timing.Lease, o.Timing.Grace, o.Timing.Slow = 100*time.Millisecond, never, 2*never, never
 		o.AckTimeout, o.Limits.Time, o.Limits.ScanShare = never, timelimit.Lengthened(never), 100
@@ -60,7 +60,7 @@ func newStepped(t *testing.T, servers int, partitions int32, envs map[string]str
 	})
 	// The meta server places replicas by the order of the IDs, which are random.
 	slices.SortFunc(g.nodes, func(a, b *groupNode) int { return slices.Compare(a.id[:], b.id[:]) })
-	door.Of(g.meta)
+	proxy.SetMeta(g.meta)
 	g.meta.GroupTable(1, partitions, int32(servers), envs)
 	g.full(1, partitions, servers)
 	return &stepped{group: g, partitions: partitions}

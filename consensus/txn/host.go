@@ -118,7 +118,7 @@ type Part struct {
 	Stale  bool // the evaluation cannot use its Results, and needs another attempt
 
 	token          uint64 // token names the grant of the locks, and is 0 before that.
-	requestCount   int    // requestCount tells a probe whether its request is still the latest.
+	requestCount   int    // A probe compares requestCount to detect a newer request.
 	needsAbort     bool   // endAttempt must release a lock or an intent that it may have.
 	awaitsResponse bool   // The latest request has not been answered.
 }

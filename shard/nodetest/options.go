@@ -89,7 +89,7 @@ func TwoDisks(t testing.TB) func(*shard.Options) {
 	}
 }
 
-// Behind has the node reach its fake meta through a door for clients.
-func Behind(door *fixture.ClientDoor) func(*shard.Options) {
-	return func(o *shard.Options) { door.Known(&o.Metas) }
+// WithMetaProxy has the node reach its fake meta through a proxy that also serves clients.
+func WithMetaProxy(proxy *fixture.MetaProxy) func(*shard.Options) {
+	return func(o *shard.Options) { proxy.Known(&o.Metas) }
 }

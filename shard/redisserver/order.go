@@ -35,7 +35,7 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 // are pushes too.
 
 // latestWrites holds a connection's latest write that is not a push (0), and the latest one with
-// another hash (1). Replies leave in order, so the two tell whether a write outside any given hash
+// another hash (1). Replies leave in order, so the two show whether a write outside any given hash
 // is unanswered. In the spread layout, pushes count too.
 type latestWrites [2]struct {
 	hash     uint64

@@ -32,12 +32,12 @@ type budgeted struct {
 }
 
 func newBudgeted(t *testing.T) *budgeted {
-	door := fixture.NewClientDoor(t)
-	c := nodetest.NewCluster(t, 2, nodetest.Behind(door), nodetest.WithRedisPort(t), func(o *shard.Options) {
+	proxy := fixture.NewMetaProxy(t)
+	c := nodetest.NewCluster(t, 2, nodetest.WithMetaProxy(proxy), nodetest.WithRedisPort(t), func(o *shard.Options) {
 		o.Redis.Tables = []string{"t"}
 		o.Limits.MaxReplies, o.Limits.MaxMemory = testReplies, testReplies+2*testKind
 	})
-	door.Of(c.Meta)
+	proxy.SetMeta(c.Meta)
 	c.Table(1, 4, nil)
 	b := &budgeted{Cluster: c, memory: c.Node.Memory(), client: redistest.Dial(t, c.Opts.Redis.Listen)}
 	testenv.Eventually(t, "the Redis port knows the table", func() bool { return b.client.Do("set small v") == "+OK\r\n" })

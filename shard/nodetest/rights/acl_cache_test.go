@@ -36,13 +36,13 @@ func TestBookIsEncryptedAtRest(t *testing.T) {
 	c := nodetest.NewCluster(t, 1, nodetest.Guarded(t, access.Required), func(o *shard.Options) { o.Encrypt = false })
 	path := filepath.Join(c.Dir, auth.ACLCacheFile)
 	store := func(b *access.Snapshot) {
-		c.Tell(b)
+		c.InstallACL(b)
 		testenv.Eventually(t, "the book to be written", func() bool {
 			stored, err := readBook(path)
 			return err == nil && stored.Revision == b.Revision
 		})
 	}
-	book := fixture.BookOf(t, 5)
+	book := fixture.ACLSnapshot(t, 5)
 	exposed := func() bool {
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -59,7 +59,7 @@ func TestBookIsEncryptedAtRest(t *testing.T) {
 	for range 2 { // the second start reads the encrypted file
 		nodetest.Guarded(t, access.Required)(&c.Opts)
 		c.Restart(1)
-		if _, err := c.Enter("reader", "reader"); err != nil || exposed() {
+		if _, err := c.DialAs("reader", "reader"); err != nil || exposed() {
 			t.Fatalf("login: %v; secrets readable: %v", err, exposed())
 		}
 	}

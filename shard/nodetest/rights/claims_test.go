@@ -19,7 +19,7 @@ func enterAs(c *nodetest.Cluster, r fixture.Role) *fixture.Client {
 	if r == memberRole {
 		password = fixture.Secret
 	}
-	cl, err := c.Enter(r.Name, password)
+	cl, err := c.DialAs(r.Name, password)
 	if err != nil {
 		c.T.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestOnlyServersMayClaimAUser(t *testing.T) {
 	for _, mode := range []access.Mode{access.Required, access.Allowed} {
 		c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, mode))
 		c.Table(1, 2, nil)
-		c.Tell(fixture.BookOf(t, 5))
+		c.InstallACL(fixture.ACLSnapshot(t, 5))
 		for _, sender := range senders {
 			cl := enterAs(c, sender)
 			for _, claim := range claims {
@@ -84,7 +84,7 @@ func TestOnlyServersMayClaimAUser(t *testing.T) {
 func TestUsersCannotSendPeerFrames(t *testing.T) {
 	t.Parallel()
 	c := nodetest.NewCluster(t, 1, nodetest.Guarded(t, access.Required))
-	c.Tell(fixture.BookOf(t, 5))
+	c.InstallACL(fixture.ACLSnapshot(t, 5))
 	for _, r := range fixture.Roles {
 		cl := enterAs(c, r)
 		out, mark := proto.AppendPeerFrame(nil, proto.PeerIntro, 0, 1)
@@ -103,9 +103,9 @@ func TestRightsAreCheckedPerTable(t *testing.T) {
 	for i, owner := range owners {
 		c.Table(int32(1+i), 1, map[string]string{access.AllowedEnv: owner})
 	}
-	book := fixture.BookOf(t, 5)
+	book := fixture.ACLSnapshot(t, 5)
 	book.Grants = nil
-	c.Tell(book)
+	c.InstallACL(book)
 	for _, r := range fixture.Roles {
 		cl := enterAs(c, r)
 		for i := range 4 {

@@ -30,9 +30,9 @@ func TestRightsOfEverybody(t *testing.T) {
 	t.Parallel()
 	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required))
 	c.Table(1, 2, nil)
-	c.Tell(fixture.BookOf(t, 5))
+	c.InstallACL(fixture.ACLSnapshot(t, 5))
 	for _, r := range fixture.Roles {
-		cl, err := c.Enter(r.Name, r.Name)
+		cl, err := c.DialAs(r.Name, r.Name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestRightsOfEverybody(t *testing.T) {
 // so another request follows it.
 func denies(c *nodetest.Cluster, r *fixture.Role, code proto.Code) bool {
 	c.T.Helper()
-	cl, err := c.Enter(r.Name, r.Name)
+	cl, err := c.DialAs(r.Name, r.Name)
 	if err != nil {
 		c.T.Fatal(err)
 	}
@@ -151,11 +151,11 @@ func TestRightsChange(t *testing.T) {
 	})
 	defer c.Opts.Audit.Close()
 	c.Table(1, 1, nil)
-	book := fixture.BookOf(t, 5)
-	c.Tell(book)
+	book := fixture.ACLSnapshot(t, 5)
+	c.InstallACL(book)
 	enter := func(name string) *fixture.Client {
 		t.Helper()
-		cl, err := c.Enter(name, name)
+		cl, err := c.DialAs(name, name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,7 +174,7 @@ func TestRightsChange(t *testing.T) {
 	changed := *book
 	changed.Revision = 6
 	changed.Grants = []access.Grant{{To: "reader", On: "t", Rights: proto.RightWrite}}
-	c.Tell(&changed)
+	c.InstallACL(&changed)
 	expect("a reader who may only write now", reader, proto.ErrACLDeny, proto.ErrOK)
 	expect("a writer who may nothing now", writer, proto.ErrACLDeny, proto.ErrACLDeny)
 
@@ -186,10 +186,10 @@ func TestRightsChange(t *testing.T) {
 
 	without := changed
 	without.Revision, without.Users = 7, changed.Users[:1]
-	c.Tell(&without)
+	c.InstallACL(&without)
 	writer.Closed()
 	expect("who is left", reader, proto.ErrACLDeny, proto.ErrOK)
-	if _, err := c.Enter("writer", "writer"); err == nil {
+	if _, err := c.DialAs("writer", "writer"); err == nil {
 		t.Error("a user who was removed can log in")
 	}
 
@@ -204,7 +204,7 @@ func TestRightsChange(t *testing.T) {
 		t.Fatal("the door is the same")
 	}
 	c.Restart(1)
-	if _, err := c.Enter("reader", "reader"); err != nil {
+	if _, err := c.DialAs("reader", "reader"); err != nil {
 		t.Errorf("after a restart without a meta: %v", err)
 	}
 	if err := c.Opts.Audit.Close(); err != nil {
@@ -230,12 +230,12 @@ func TestLoginsAllowed(t *testing.T) {
 	t.Parallel()
 	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Allowed))
 	c.Table(1, 1, nil)
-	c.Tell(fixture.BookOf(t, 5))
+	c.InstallACL(fixture.ACLSnapshot(t, 5))
 	stranger := c.Dial()
 	if get, put := stranger.Code(proto.CodeGet, fixture.KeyArgs("h", "s")), stranger.Code(proto.CodePut, fixture.PutArgs("h", "s", "v")); get != proto.ErrOK || put != proto.ErrOK {
 		t.Errorf("who has not logged in: %v, %v", get, put)
 	}
-	reader, err := c.Enter("reader", "reader")
+	reader, err := c.DialAs("reader", "reader")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,8 +274,8 @@ func TestStrangersAtTheDoor(t *testing.T) {
 	t.Parallel()
 	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required))
 	c.Table(1, 1, nil)
-	c.Tell(fixture.BookOf(t, 5))
-	writer, err := c.Enter("writer", "writer")
+	c.InstallACL(fixture.ACLSnapshot(t, 5))
+	writer, err := c.DialAs("writer", "writer")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -341,7 +341,7 @@ func TestStrangersAtTheDoor(t *testing.T) {
 func TestWhoAsksForPages(t *testing.T) {
 	t.Parallel()
 	c := nodetest.NewCluster(t, 2, nodetest.Guarded(t, access.Required))
-	c.Tell(fixture.BookOf(t, 5))
+	c.InstallACL(fixture.ACLSnapshot(t, 5))
 	root := &access.Principal{Name: "root"}
 	token := "Bearer " + c.Opts.Login.Token(root, time.Now().Add(time.Hour))
 	console := "http://" + c.Opts.Metas[0]

@@ -329,8 +329,8 @@ func (n *node) applyLearningEffects(e *consensus.Effects) {
 	}
 }
 
-// handleDeathNotice tells a node that the process of a peer has ended. The node then sends beacons
-// to find out which peers are alive.
+// handleDeathNotice notifies a node that the process of a peer has ended. The node then sends
+// beacons to find out which peers are alive.
 func (n *node) handleDeathNotice(peer int) {
 	if n.down || n.paused || peer == n.id {
 		return
