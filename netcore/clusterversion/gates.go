@@ -74,6 +74,8 @@ const (
 	// AdminRequestIDs gates the request IDs of administrative changes. Without it, a change whose
 	// answer is lost has an unknown outcome.
 	AdminRequestIDs = v7
+	// NodeRemoval gates `remove_node`. Without it, a dead server stays listed in `nodes`.
+	NodeRemoval = v8
 )
 
 // Backups and data movement.
@@ -94,6 +96,9 @@ const (
 	// RecalledOriginals gates the mark with which a table that is recalled as `TABLE_merged` or
 	// `TABLE_merging` keeps the grants of `TABLE`. Without it, recall it under another name.
 	RecalledOriginals = v8
+	// BackedUpUsers gates the users and grants in a backup of the cluster. Without it, add them again
+	// after a restore.
+	BackedUpUsers = v8
 )
 
 // Redis keys.
@@ -147,6 +152,9 @@ const (
 	PortCommandsInScripts = v6
 	// NumberedDatabases gates Redis databases outside of `redis.tables`.
 	NumberedDatabases = v6
+	// ClusterDatabases gates the list of Redis databases in the cluster state. Without it, each server
+	// uses its own `redis.tables`.
+	ClusterDatabases = v8
 	// ClientTracking gates `CLIENT TRACKING`.
 	ClientTracking = v6
 	// Inquiries gates the Redis commands that ask other servers: `WAITAOF`, `SLOWLOG` outside the slot

@@ -69,6 +69,12 @@ var (
 	MetaLinkBroken = define(Kind{Name: "meta_link_broken", Severity: warning,
 		Meaning: "A replica server serves and reaches its peers, but not the meta leader, so it gets no changes of tables or rights.",
 		Remedy:  "Check the path from the server to the meta leader: firewalls and the MTU."})
+	LookupFailing = define(Kind{Name: "lookup_failing", Severity: warning,
+		Meaning: "A server cannot look up a host name. It uses the name's last known addresses, if it has any.",
+		Remedy:  "Check the name servers in the host's `/etc/resolv.conf`, and the record of the name."})
+	SettingsDiffer = define(Kind{Name: "settings_differ", Severity: warning,
+		Meaning: "Servers have different values for a setting on which they must agree.",
+		Remedy:  "Correct the setting in the configuration files of the servers that the entry names, and restart them in turn."})
 	ClockSkew = define(Kind{Name: "clock_skew", Severity: warning,
 		Meaning: "A server's wall clock differs from the cluster time by more than a second. The server uses the cluster time.",
 		Remedy:  "Correct the clock and check NTP on that host, before most clocks are wrong."})
