@@ -29,6 +29,8 @@ type leaderAnswer struct {
 	Identity Identity `json:"identity"`
 	Health   Health   `json:"health"`
 
+	Databases []string `json:"databases"`
+
 	Backups []proto.BackupView     `json:"backups"`
 	Cluster *proto.BackedUpCluster `json:"cluster"`
 

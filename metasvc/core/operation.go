@@ -125,6 +125,8 @@ type AdminResponse struct {
 	Jobs  []proto.Job
 	Nodes []inspect.NodeView
 
+	Databases []string `json:",omitempty"` // must not be changed
+
 	Backups []proto.BackupView
 	Cluster *proto.BackedUpCluster
 	Access  *access.Snapshot `json:",omitempty"` // must not be changed
