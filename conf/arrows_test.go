@@ -193,6 +193,7 @@ var arrows = map[string][]string{
 		"clientlib/shelltest", "consensus", "consensus/mutlog", "engine", "engine/mem", "engine/rocks", "engine/rrdb", "engine/redis/keystore", "netcore/...",
 	},
 	"clientlib/e2e/internal/simulated": {"clientlib/...", "conf/onebox", "conf/testcluster", "metasvc", "shard", "shard/sim/simcluster", "netcore/proto", "netcore/testenv/..."},
+	"clientlib/e2e/internal/site":      {"clientlib", "clientlib/admin", "conf", "conf/onebox", "conf/testcluster/...", "netcore/resp", "netcore/testenv"},
 	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis", "engine/redis/keystore", "netcore/..."},
 	"shard/sim/txnsim":                 {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
