@@ -66,6 +66,7 @@ var bodies = [...]Body{
 	37: (*RaiseVersion)(nil),
 	38: (*ReplaceApp)(nil),
 	39: (*RecordResult)(nil),
+	41: (*AddAccess)(nil),
 }
 
 // numberOf is where bodies has the type of b.

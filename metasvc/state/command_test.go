@@ -78,6 +78,7 @@ func TestLaterFormats(t *testing.T) {
 		s.ApplyAt(1, &c, d)
 	}
 	sampled := map[byte]bool{numberOf(&Recover{}): true, numberOf(&RaiseVersion{}): true} // see TestRecoverFormat, TestVersionFormat
+	sampled[numberOf(&AddAccess{})] = true                                                // see TestAddAccessFormat
 	sampled[numberOf(&ReplaceApp{})] = true                                               // see TestExchangeHandsOverNameSettingsAndPolicy
 	sampled[numberOf(&RecordResult{})] = true                                             // see TestReceiptFormat
 	for _, c := range slices.Concat(sampleCommands(), laterCommands()) {

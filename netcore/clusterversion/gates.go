@@ -96,8 +96,8 @@ const (
 	// RecalledOriginals gates the mark with which a table that is recalled as `TABLE_merged` or
 	// `TABLE_merging` keeps the grants of `TABLE`. Without it, recall it under another name.
 	RecalledOriginals = v8
-	// BackedUpUsers gates the users and grants in a backup of the cluster. Without it, add them again
-	// after a restore.
+	// BackedUpUsers gates the restore of users and grants from a backup of the cluster. Without it,
+	// repeat `restore --all` after `finalize_upgrade`.
 	BackedUpUsers = v8
 )
 
