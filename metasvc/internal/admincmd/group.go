@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/backupio"
@@ -15,8 +16,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Commands for the meta group itself. To replace a member: start the new one with node.join = "yes" and the whole new group
-// in its file, add it, remove the old one.
+// Commands for the meta group itself. To replace a member: start the new one with
+// node.join = "yes", add it, remove the old one.
 var groupCommands = []command{
 	{"meta.members", seeing, "List the members of the meta group", "", (*Commands).CmdMembers},
 	{"meta.problems", seeing, "List the problems of the cluster", "[no-poll]", (*Commands).cmdProblems},
@@ -79,18 +80,9 @@ func (s *Commands) cmdAdd(args []string, reply func(string)) {
 		return
 	}
 	m := journal.Member{ID: args[0], Address: args[1]}
-	after := []journal.Member{m}
-	for _, o := range s.Members {
-		if o.ID != m.ID {
-			after = append(after, o)
-		}
-	}
 	s.regroup(reply, func() error {
 		if err := s.reach(m); err != nil {
 			return fmt.Errorf("no answer from %s: start the new member first (%w)", m.Address, err)
-		}
-		if err := s.majority(after); err != nil {
-			return err
 		}
 		return s.Journal.Add(m)
 	})
@@ -103,14 +95,8 @@ func (s *Commands) cmdRemove(args []string, reply func(string)) {
 	case !s.isMember(args[0]):
 		reply(server.Failure("'%s' is not a member", args[0]))
 	default:
-		var after []journal.Member
-		for _, m := range s.Members {
-			if m.ID != args[0] {
-				after = append(after, m)
-			}
-		}
 		s.regroup(reply, func() error {
-			if err := s.majority(after); err != nil {
+			if err := s.majorityWithout(args[0]); err != nil {
 				return err
 			}
 			return s.Journal.Remove(args[0])
@@ -118,29 +104,43 @@ func (s *Commands) cmdRemove(args []string, reply func(string)) {
 	}
 }
 
-// majority refuses a group of which too few members answer: a change to it could never be stored, and nothing after it.
-func (s *Commands) majority(after []journal.Member) error {
-	alive := 0
-	for _, m := range after {
-		if m.ID == s.Options.Advertise || s.reach(m) == nil {
+// majorityWithout refuses a removal after which too few voters answer: it could never be stored,
+// and nothing after it. A new member counts once it has caught up. It blocks.
+func (s *Commands) majorityWithout(leaving string) error {
+	alive, voters := 0, 0
+	for _, m := range s.Journal.Survey(server.AnswerTimeout) {
+		if m.ID == leaving || !m.Votes {
+			continue
+		}
+		voters++
+		if m.Condition == journal.Alive || m.Condition == journal.Behind {
 			alive++
 		}
 	}
-	if 2*alive <= len(after) {
-		return fmt.Errorf("only %d of the %d members of the new group are reachable", alive, len(after))
+	if len(s.Journal.Members()) > 1 && 2*alive <= voters {
+		return fmt.Errorf("only %d of the %d members of the new group are reachable and have caught up", alive, voters)
 	}
 	return nil
 }
 
-// reach connects to a member's journal, as it will have to be done for the group. It blocks.
+// reachPatience lets a new member finish starting, and its name reach this server: a changed
+// /etc/hosts is noticed only after some seconds. With Journal.Add, it is below the clients' timeout.
+const reachPatience = 4 * time.Second
+
+// reach connects to a new member's journal, as the group will have to. It blocks.
 func (s *Commands) reach(m journal.Member) error {
-	ctx, cancel := context.WithTimeout(s.Running, server.AnswerTimeout)
-	defer cancel()
-	conn, err := s.Options.Dialer()(ctx, m.Address)
-	if err != nil {
-		return err
+	for end := time.Now().Add(reachPatience); ; {
+		ctx, cancel := context.WithTimeout(s.Running, server.AnswerTimeout)
+		conn, err := s.Options.Dialer()(ctx, m.Address)
+		cancel()
+		if err == nil {
+			return conn.Close()
+		}
+		if time.Now().After(end) || s.Running.Err() != nil {
+			return err
+		}
+		time.Sleep(reachPatience / 16)
 	}
-	return conn.Close()
 }
 
 func (s *Commands) isMember(address string) bool {

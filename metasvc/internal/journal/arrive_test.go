@@ -224,7 +224,7 @@ func earlier(t *testing.T, self Member, all []Member) (*raft.Raft, *tape) {
 	}
 	snapshots := raft.NewInmemSnapshotStore()
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream{l, t.Context(), nil}, MaxPool: maxPool, Timeout: dialTimeout, MsgpackUseNewTimeFormat: true, MaxRPCsInFlight: 1,
+		Stream: stream{l, t.Context(), nil, l.Addr().String()}, MaxPool: maxPool, Timeout: dialTimeout, MsgpackUseNewTimeFormat: true, MaxRPCsInFlight: 1,
 	})
 	rc := raftConfig(&cfg)
 	rc.LogLevel = "OFF"

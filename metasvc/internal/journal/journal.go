@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -173,7 +172,8 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	dialing, hangUp := context.WithCancel(context.Background())
 	j.hangUp = hangUp
 	logger := newLogger(cfg.Logger)
-	j.transport = newTransport(stream{cfg.Listener, dialing, cfg.Dial}, j.election/4, cfg.Redialed, logger)
+	self, configured := find(cfg.Members, cfg.Self)
+	j.transport = newTransport(stream{cfg.Listener, dialing, cfg.Dial, self.Address}, j.election/4, cfg.Redialed, logger)
 	defer func() {
 		if err != nil {
 			hangUp()
@@ -183,7 +183,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 			}
 		}
 	}()
-	if !slices.ContainsFunc(cfg.Members, func(m Member) bool { return m.ID == cfg.Self }) {
+	if !configured {
 		return nil, fmt.Errorf("journal: %s is not a member of the configured group", cfg.Self)
 	}
 	if j.store, j.snapshots, err = openStores(&cfg); err != nil {

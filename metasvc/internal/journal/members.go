@@ -13,8 +13,19 @@ import (
 // Who belongs to the group. The members of the configuration file only begin a group; from the first change on the journal
 // itself knows them, and the file is no longer asked.
 
-// changeTimeout bounds the wait for a change of the members to be stored.
-const changeTimeout = 15 * time.Second
+const (
+	// changeTimeout bounds the wait for a change of the members to be stored.
+	changeTimeout = 15 * time.Second
+	// catchUpWait is well below the default timeout of clients, who must learn that Add succeeded.
+	catchUpWait = 3 * time.Second
+)
+
+func find(members []Member, id string) (Member, bool) {
+	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == id }); i >= 0 {
+		return members[i], true
+	}
+	return Member{}, false
+}
 
 // ErrNotLeader means that only the leader can do it.
 var ErrNotLeader = errors.New("journal: not the leader")
@@ -74,7 +85,7 @@ func (j *Journal) Add(m Member) error {
 	}
 	tick := time.NewTicker(askPeriod)
 	defer tick.Stop()
-	for end := time.Now().Add(changeTimeout); time.Now().Before(end); {
+	for end := time.Now().Add(catchUpWait); time.Now().Before(end); {
 		if slices.Contains(voters(j.raft), m) {
 			return nil
 		}
@@ -136,10 +147,13 @@ func (j *Journal) sameGroup(cfg *Config, changed bool) error {
 	for _, m := range have {
 		same = same && slices.Contains(cfg.Members, m)
 	}
+	// This member may have been down while another one was replaced.
+	shared := slices.DeleteFunc(slices.Clone(have), func(m Member) bool { return !slices.Contains(cfg.Members, m) })
+	_, unmoved := find(shared, cfg.Self)
 	switch {
 	case same, len(have) == 0: // not taken in yet
 		return nil
-	case changed:
+	case changed, unmoved && len(shared) > 1:
 		j.log.Warn("the group has other members than the configuration file lists; without its data this server would ask those in the file: bring it up to date", zap.Any("members", have))
 		return nil
 	}

@@ -15,7 +15,18 @@ type stream struct {
 	net.Listener
 	open context.Context // until the journal is closed
 	dial func(ctx context.Context, address string) (net.Conn, error)
+	// self is this member's configured address. A new member calls the leader back at it, and
+	// verifies the certificate against it, so the listener's IP address would not do.
+	self string
 }
+
+// Addr implements net.Listener.
+func (s stream) Addr() net.Addr { return hostPort(s.self) }
+
+type hostPort string
+
+func (hostPort) Network() string  { return "tcp" }
+func (a hostPort) String() string { return string(a) }
 
 // Dial implements raft.StreamLayer.
 func (s stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {

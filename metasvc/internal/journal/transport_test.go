@@ -64,7 +64,7 @@ func newLink(t *testing.T) *link {
 		if err != nil {
 			t.Fatal(err)
 		}
-		*end = newTransport(stream{ln, t.Context(), l.dial}, 20*time.Millisecond, func(string) { l.redials.Add(1) }, newLogger(zap.NewNop()))
+		*end = newTransport(stream{ln, t.Context(), l.dial, ln.Addr().String()}, 20*time.Millisecond, func(string) { l.redials.Add(1) }, newLogger(zap.NewNop()))
 		t.Cleanup(func() {
 			(*end).CloseStreams()
 			_ = (*end).Close()

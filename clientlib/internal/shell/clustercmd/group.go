@@ -74,8 +74,12 @@ func GroupCommands(s *cli.Shell) []*cobra.Command {
 				if err := a.AddMeta(ctx, args[0], args[1]); err != nil {
 					return err
 				}
-				if list, err := a.MetaMembers(ctx); err == nil && len(list) == 2 {
+				list, _ := a.MetaMembers(ctx) // only for details: the change is stored
+				if len(list) == 2 {
 					fmt.Fprintf(c.Opt.Err, "warning: %s; add a third one\n", needsAll(2))
+				}
+				if i := slices.IndexFunc(list, func(m admin.MetaMember) bool { return m.Address == args[0] && m.Ill() }); i >= 0 {
+					return c.Done("%s was added to the meta group, and votes once meta_members shows it as alive (now: %s)", args[0], list[i].State)
 				}
 				return c.Done("%s joined the meta group", args[0])
 			})
