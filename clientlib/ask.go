@@ -58,8 +58,12 @@ func (c *Client) AskNode(ctx context.Context, address string, code proto.Code, g
 	return nil // and no *OpError that is nil
 }
 
-// Metas returns the addresses of the meta servers as Options had them.
-func (c *Client) Metas() []string { return slices.Clone(c.opt.Metas) }
+// Metas returns the addresses of the meta servers as Options or SetMetas had them.
+func (c *Client) Metas() []string {
+	c.metas.mu.Lock()
+	defer c.metas.mu.Unlock()
+	return slices.Clone(c.metas.given)
+}
 
 // final tells whether an error at the RPC level would be the same from any other meta, or a second time.
 func final(err error) bool {

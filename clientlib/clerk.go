@@ -188,6 +188,7 @@ func (k *clerk) run() {
 			if now-pruned >= pruneEvery {
 				pruned = now
 				k.client.prune()
+				k.client.pollMembers(now)
 			}
 		}
 		if idle > restAfter && wait < 0 {

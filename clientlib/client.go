@@ -26,6 +26,7 @@ type Options struct {
 	// Metas are the addresses ("host:port") of the meta servers, at least one that works. A host may be a name, also one
 	// that stands for several servers, or an IPv6 address in brackets. Names are looked up again when no meta answers.
 	// An element may be a list separated by commas, such as the value of PEGASUS_METAS.
+	// The client learns the other members from these servers, and follows changes of the group.
 	Metas []string
 	// Timeout is how long an operation may take whose context has no deadline. Default 10 s.
 	Timeout time.Duration
@@ -91,15 +92,22 @@ func (o *Options) hedging() bool { return o.Hedge > 0 }
 
 const maxPipeline = 1 << 16
 
-func (o *Options) ensureDefaults() error {
-	o.Metas = strings.FieldsFunc(strings.Join(o.Metas, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-	if len(o.Metas) == 0 {
-		return errors.New("clientlib: no meta servers given")
+func parseMetas(given []string) ([]string, error) {
+	metas := strings.FieldsFunc(strings.Join(given, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	if len(metas) == 0 {
+		return nil, errors.New("clientlib: no meta servers given")
 	}
-	for _, m := range o.Metas {
+	for _, m := range metas {
 		if _, _, err := net.SplitHostPort(m); err != nil {
-			return fmt.Errorf("clientlib: meta server %q: %w", m, err)
+			return nil, fmt.Errorf("clientlib: meta server %q: %w", m, err)
 		}
+	}
+	return metas, nil
+}
+
+func (o *Options) ensureDefaults() (err error) {
+	if o.Metas, err = parseMetas(o.Metas); err != nil {
+		return err
 	}
 	if o.Timeout <= 0 {
 		o.Timeout = 10 * time.Second
@@ -166,8 +174,8 @@ func Dial(o Options) (*Client, error) {
 	c := &Client{opt: o, epoch: time.Now(), nodes: map[string]*node{}, tables: map[string]*Table{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.clerk = clerk{client: c, wake: make(chan struct{}, 1)}
-	c.metas.given, c.metas.core.Rand = slices.Clone(o.Metas), c.seed()
-	c.metas.core.Set(c.metas.given) // for those who ask while the names are looked up
+	c.metas.core.Rand = c.seed()
+	c.metas.give(o.Metas)
 	c.wg.Add(1)
 	go func() {
 		defer c.wg.Done()

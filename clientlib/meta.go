@@ -15,11 +15,14 @@ import (
 
 // metaGroup knows which meta server to ask: route.Metas over the addresses that the given names stand for now.
 type metaGroup struct {
-	given []string
-
 	mu       sync.Mutex
-	core     route.Metas
+	given    []string // replaced, never changed
+	group    route.Group
+	core     route.Metas   // over the addresses of group
 	resolved time.Duration // when; 0 means never
+
+	cluster        proto.ClusterUUID // that group belongs to
+	polled, hinted time.Duration     // when the leader and a replica server were last asked for it
 
 	heard     bool                   // a meta server has answered this client
 	troubles  map[string]metaFailure // by address, since one answered as leader
@@ -42,11 +45,15 @@ func (c *Client) pickMeta(ctx context.Context) string {
 	if stale {
 		m.resolved = max(c.now(), 1)
 	}
+	given := m.given
 	m.mu.Unlock()
 	if stale {
-		list := c.resolve(ctx, m.given)
+		listed := c.resolve(ctx, given)
 		m.mu.Lock()
-		m.core.Set(list)
+		if slices.Equal(given, m.given) {
+			m.group.Listed = listed
+			m.core.Set(m.group.Addresses())
+		}
 		m.mu.Unlock()
 	}
 	m.mu.Lock()
@@ -56,16 +63,11 @@ func (c *Client) pickMeta(ctx context.Context) string {
 
 // resolve turns names into addresses, as many as each stands for. A name that cannot be looked up is kept: the dialer may
 // know it, and will say what is wrong.
-func (c *Client) resolve(ctx context.Context, given []string) []string {
+func (c *Client) resolve(ctx context.Context, given []string) (list []route.Listed) {
 	ctx, cancel := context.WithTimeout(ctx, resolvePatience)
 	defer cancel()
-	var list []string
-	add := func(a string) {
-		if !slices.Contains(list, a) {
-			list = append(list, a)
-		}
-	}
 	for _, g := range given {
+		add := func(address string) { list = append(list, route.Listed{Given: g, Address: address}) }
 		host, port, _ := net.SplitHostPort(g)
 		if net.ParseIP(host) != nil {
 			add(g)
@@ -154,7 +156,8 @@ type question struct {
 	id        proto.RequestID // of a change; may be zero
 	// patient extends the wait for each server with every round in which all were too slow.
 	patient  bool
-	timeouts int // of attempts
+	timeouts int  // of attempts
+	quiet    bool // no caller waits, so a missing leader is not reported
 }
 
 // ask sends the question to the leader, wherever it is, until ctx ends. When all meta servers
@@ -211,6 +214,7 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 				return failed(ErrClosed)
 			}
 			pause = c.metas.failed(address, err.Cause, ctx.Err() != nil, c.now())
+			c.askForHints()
 		} else {
 			code, hint := q.verdict()
 			if c.resetIfPasswordChanged(address, code) {
@@ -222,6 +226,7 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 			}
 			var again bool
 			if again, pause, referred = c.metas.answered(address, code, leader, c.now()); !again {
+				c.learnMembers(address, q.response)
 				if code == proto.ErrOK {
 					return nil
 				}
@@ -253,7 +258,8 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 				pause = min(pause, left)
 			}
 			c.refreshGroupView()
-			if now := c.now(); now-begun >= tellAfter && now-told >= tellEvery {
+			c.askForHints()
+			if now := c.now(); !q.quiet && now-begun >= tellAfter && now-told >= tellEvery {
 				told = now
 				c.waits(q)
 			}

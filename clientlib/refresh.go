@@ -308,7 +308,7 @@ func (c *Client) nodesOf(m *route.Map) []*node {
 // cluster's version and time. With anyAge a meta server may answer while nobody leads.
 func (c *Client) queryConfig(ctx context.Context, table string, parts []int32, short, anyAge bool) (*proto.QueryCfgResponse, error) {
 	want := true
-	req := proto.QueryCfgRequest{AppName: table, PartitionIndices: parts, WantShards: &want, Short: short && len(parts) == 0, WantCluster: short}
+	req := proto.QueryCfgRequest{AppName: table, PartitionIndices: parts, WantShards: &want, Short: short && len(parts) == 0, WantCluster: short || table == ""}
 	var resp proto.QueryCfgResponse
 	q := question{
 		code: proto.CodeCMQueryPartitionConfigByIndex, table: table, request: &req, response: &resp, repeats: true,

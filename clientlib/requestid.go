@@ -13,12 +13,8 @@ import (
 // NewRequestID returns an ID for one administrative change, with which CommandWithID can repeat it.
 // The ID is zero if the cluster accepts none; then the change must not be repeated.
 func (c *Client) NewRequestID(ctx context.Context) (proto.RequestID, error) {
-	// A follower forwards this form of the query, as it would the change.
 	var resp proto.QueryCfgResponse
-	err := c.ask(ctx, &question{
-		code: proto.CodeCMQueryPartitionConfigByIndex, request: &proto.QueryCfgRequest{WantCluster: true}, response: &resp, patient: true,
-		verdict: func() (proto.ErrCode, *string) { return resp.Err, nil },
-	})
+	err := c.ask(ctx, clusterQuestion(&resp))
 	if _, answered := err.(*ServerError); err != nil && !answered {
 		return proto.RequestID{}, err
 	}
@@ -26,6 +22,15 @@ func (c *Client) NewRequestID(ctx context.Context) (proto.RequestID, error) {
 		return proto.RequestID{}, nil
 	}
 	return proto.RequestID{Random: 1 + rand.Int64N(math.MaxInt64), After: resp.Cluster.Receipts}, nil
+}
+
+// clusterQuestion asks for resp.Cluster. A follower forwards this form of the query, as it would a
+// change.
+func clusterQuestion(resp *proto.QueryCfgResponse) *question {
+	return &question{
+		code: proto.CodeCMQueryPartitionConfigByIndex, request: &proto.QueryCfgRequest{WantCluster: true}, response: resp, patient: true,
+		verdict: func() (proto.ErrCode, *string) { return resp.Err, nil },
+	}
 }
 
 // CommandWithID sends one attempt of a remote command to a meta server, like AskNode, and returns

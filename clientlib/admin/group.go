@@ -21,10 +21,21 @@ const maxMetasAsked = 16
 // MetaMembers returns the members of the meta group as the leader knows them: a meta server that has been removed, or is yet to join,
 // answers with a view of its own. When nobody leads it is the first view that somebody has.
 func (a Admin) MetaMembers(ctx context.Context) ([]MetaMember, error) {
+	if answer, err := a.membersFrom(ctx, a.client.Metas()); err == nil || !a.client.FollowsMetas() {
+		return answer, err
+	}
+	leader, err := a.client.MetaLeader(ctx) // the servers in the options may have been replaced
+	if err != nil {
+		return nil, err
+	}
+	return a.membersFrom(ctx, []string{leader})
+}
+
+func (a Admin) membersFrom(ctx context.Context, next []string) ([]MetaMember, error) {
 	var view []MetaMember
 	last := errNoLeader
 	asked := map[string]bool{}
-	for next := a.client.Metas(); len(next) > 0 && len(asked) < maxMetasAsked; {
+	for len(next) > 0 && len(asked) < maxMetasAsked {
 		address := next[0]
 		if next = next[1:]; asked[address] {
 			continue

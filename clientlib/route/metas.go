@@ -1,6 +1,7 @@
 package route
 
 import (
+	"slices"
 	"time"
 
 	"pegasus/netcore/proto"
@@ -34,6 +35,14 @@ type Metas struct {
 
 // Set gives the addresses of the meta servers, at least one. The slice is kept.
 func (m *Metas) Set(list []string) { m.list, m.next = list, 0 }
+
+// Reset is Set, and forgets the leader unless it is in the list.
+func (m *Metas) Reset(list []string) {
+	m.Set(list)
+	if !slices.Contains(list, m.leader) {
+		m.leader = ""
+	}
+}
 
 // List returns the addresses of the meta servers. The slice must not be changed.
 func (m *Metas) List() []string { return m.list }

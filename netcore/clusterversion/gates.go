@@ -45,6 +45,9 @@ const (
 	LargeWrites = v6
 	// IPv6Addresses gates IPv6 addresses in `node.advertise` of replica servers.
 	IPv6Addresses = v7
+	// MetaMembership gates the list of meta servers that clients learn and replica servers store.
+	// Without it, restart clients after a change of the meta group, and keep `metas` up to date.
+	MetaMembership = v8
 )
 
 // Storage and administration.

@@ -32,6 +32,21 @@ type ClusterState struct {
 	Receipts int64 `thrift:"4,opt"`
 }
 
+// MetaServer has both forms of the address of a member of the meta group.
+type MetaServer struct {
+	Name HostPort   `thrift:"1"`
+	IP   RPCAddress `thrift:"2"` // 0 if unknown
+}
+
+// MetaListCommand is the remote command to which a replica server answers with a MetaList in JSON.
+const MetaListCommand = "meta-servers"
+
+// MetaList is the meta group as a replica server knows it.
+type MetaList struct {
+	Cluster string   `json:"cluster"` // the UUID
+	Metas   []string `json:"metas"`
+}
+
 // PartitionConfiguration is a partition as clients see it. The address fields and the host_port fields mirror each other.
 type PartitionConfiguration struct {
 	PID                 GPID         `thrift:"1"`
@@ -69,6 +84,8 @@ type QueryCfgResponse struct {
 	Cluster *ClusterState `thrift:"106,opt" json:",omitempty"`
 	// RedisSpread marks a table with LayoutSpread. Only sent to those who ask for Shards.
 	RedisSpread bool `thrift:"107,opt" json:",omitempty"`
+	// Metas are the members of the meta group. They are sent with Cluster.
+	Metas []MetaServer `thrift:"108,opt" json:",omitempty"`
 }
 
 // RedisLayout returns the table's layout, like AppInfo.RedisLayout.

@@ -196,7 +196,7 @@ func (s *Server) reply(r *core.Reply) {
 		return
 	}
 	if table, ok := r.Body.(*proto.QueryCfgResponse); ok && (table.Err == proto.ErrOK || table.Err == proto.ErrObjectNotFound) {
-		table.Cluster = s.clusterStateFor(c.args.(*proto.QueryCfgRequest))
+		table.Cluster, table.Metas = s.clusterStateFor(c.args.(*proto.QueryCfgRequest))
 	}
 	switch {
 	case s.Loop.Session(c.session) == nil:

@@ -76,7 +76,7 @@ func (s *Server) answerLeaderless(c *Call) bool {
 		return false
 	}
 	setAnswerAge(known, q, age)
-	known.Cluster = s.clusterStateFor(q)
+	known.Cluster, known.Metas = s.clusterStateFor(q)
 	s.answer(c, proto.ErrOK, known)
 	return true
 }

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/core/routing"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -40,13 +41,19 @@ const (
 
 func isTrue(b *bool) bool { return b != nil && *b }
 
-// clusterStateFor returns the cluster's version and time if the query asks for them.
-func (s *Server) clusterStateFor(q *proto.QueryCfgRequest) *proto.ClusterState {
+// clusterStateFor returns the cluster's version, time and members if the query asks for them.
+func (s *Server) clusterStateFor(q *proto.QueryCfgRequest) (c *proto.ClusterState, metas []proto.MetaServer) {
 	if !q.WantCluster {
-		return nil
+		return nil, nil
 	}
 	st := s.Core.State()
-	return &proto.ClusterState{UUID: st.ClusterUUID(), Version: st.ClusterVersion(), Micros: s.Clock.Read().Micros, Receipts: st.Receipts()}
+	if st.ClusterVersion() >= clusterversion.MetaMembership {
+		for _, m := range s.Members {
+			name, _ := proto.ParseAddress(m.ID) // checked when it was added
+			metas = append(metas, proto.MetaServer{Name: name, IP: s.addressOf(name)})
+		}
+	}
+	return &proto.ClusterState{UUID: st.ClusterUUID(), Version: st.ClusterVersion(), Micros: s.Clock.Read().Micros, Receipts: st.Receipts()}, metas
 }
 
 // pass hands a request to core, or has its answer built in pieces.
@@ -119,6 +126,7 @@ func (v *Survey) routingTable(q *proto.QueryCfgRequest, leaderless bool) (encode
 	var p *routing.Table
 	var age time.Duration
 	var cluster *proto.ClusterState
+	var metas []proto.MetaServer
 	for more, entitled := true, false; more; {
 		if !v.Turn(func() {
 			entitled = v.Leads
@@ -129,13 +137,13 @@ func (v *Survey) routingTable(q *proto.QueryCfgRequest, leaderless bool) (encode
 				p = v.Server.Core.Routing().RoutingTable(q)
 			}
 			more = v.Server.Core.Routing().ExtendRoutingTable(p)
-			cluster = v.Server.clusterStateFor(q)
+			cluster, metas = v.Server.clusterStateFor(q)
 		}) || !entitled {
 			return nil, 0
 		}
 	}
 	answer := p.Answer()
-	answer.Cluster = cluster
+	answer.Cluster, answer.Metas = cluster, metas
 	if leaderless {
 		if answer.Err != proto.ErrOK {
 			return nil, 0 // only a leader can report a table missing

@@ -48,7 +48,11 @@ func showInsecureClients(c *cli.Call, ctx context.Context, a admin.Admin, d *rep
 			all.add(who, *l)
 		}
 	}
-	for _, s := range each(a.Client().Metas(), func(address string) *admin.Security {
+	metas, err := metaAddresses(c, ctx, a)
+	if err != nil {
+		metas = a.Client().Metas()
+	}
+	for _, s := range each(metas, func(address string) *admin.Security {
 		s, err := a.Security(ctx, address)
 		if err != nil { // earlier releases and Apache Pegasus lack the command
 			return &admin.Security{}
