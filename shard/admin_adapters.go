@@ -25,7 +25,7 @@ func (n *Node) newAdmin() *admin.Server {
 	}
 	c := admin.Config{
 		Process: export.Process{Cluster: n.opts.ClusterName, Role: "replica", Host: host, Port: int(n.advertised.Port)},
-		Address: string(n.server), Version: Version, Commit: Commit, Build: build(), Started: n.started, Metas: n.opts.Metas,
+		Address: string(n.server), Version: Version, Commit: Commit, Build: build(), Started: n.started, Metas: n.metas, Cluster: n.cluster.UUID,
 		Text: n.opts.ConfigText, Life: n.life, Stats: n.Stats, Collector: n.collector, Slow: n.slow, Stalls: n.stalls, Disks: n.disks, Cleaner: n.cleaner,
 		Copies: n.transferBudget, CopyRate: n.opts.TransferRate, Pages: n.pages, Background: n.background, AddDisk: n.addDisk,
 		Logger: n.logger, Redis: n.redisStatus, Readiness: n.readiness.State,
@@ -40,8 +40,7 @@ func (n *Node) newAdmin() *admin.Server {
 	for _, sh := range n.shards {
 		c.Loops = append(c.Loops, adminLoop{sh})
 	}
-	n.opts.Login.ShareReplayCache(replay.NewClient(n.life, n.opts.dialer(),
-		func() []string { return n.opts.Metas }, n.logger).Claim)
+	n.opts.Login.ShareReplayCache(replay.NewClient(n.life, n.opts.dialer(), n.metas.Current, n.logger).Claim)
 	return admin.New(c)
 }
 

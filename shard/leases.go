@@ -26,7 +26,7 @@ func (n *Node) newLeases() *nodeLeases {
 			return watchdog.AppendPending(list, now, n.space, l.logWrites)
 		},
 		Probe: func(often bool) { n.space.ProbeOften(often) },
-		Metas: func() []string { return n.link.KnownMetas() },
+		Metas: n.metas.All,
 		Dial:  n.opts.dialer(), Logger: n.logger,
 	})
 	l.Leases = transport.NewLeases(n.id, n.incarnation, n.opts.Timing, n.opts.Crowd, l.now, l)

@@ -21,7 +21,7 @@ type metaServer struct{ node *Node }
 
 func (n *Node) newMetaLink() *metalink.Link {
 	return metalink.New(metalink.Config{
-		Life: n.life, Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.cluster.UUID,
+		Life: n.life, Metas: n.metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.cluster.UUID,
 		ClusterVersion: n.cluster.Version, Clock: n.clock,
 		DialTimeout:    n.opts.DialTimeout,
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
@@ -29,6 +29,41 @@ func (n *Node) newMetaLink() *metalink.Link {
 		Integrity: integrityLink{n}, Links: func() *proto.LinkReport { return n.leases.LinkReport() },
 		Redis: n.redisOffer, Disk: n.diskSpeed, DiskVerdict: n.logSpeed.TakeVerdict,
 	}, &metaServer{n}, n.shards[0].loop, n.dialer)
+}
+
+// restoreMetas reads the meta group of the last start.
+func (n *Node) restoreMetas() {
+	n.metas.Restore(n.cluster.UUID())
+	n.updateHome()
+}
+
+// updateHome passes the meta group to the server's client of its own cluster, for which the
+// configured addresses are only the key.
+func (n *Node) updateHome() {
+	client, err := n.home.Client(n.opts.Metas)
+	if err == nil {
+		err = client.SetMetas(n.metas.Current())
+	}
+	if err != nil {
+		n.logger.Debug("cannot update the list of meta servers", zap.Error(err)) // the server is stopping
+	}
+}
+
+// MetasNamed implements metalink.Server.
+func (s *metaServer) MetasNamed(changed bool) {
+	if changed {
+		s.node.updateHome()
+	}
+	s.node.storeMetas()
+}
+
+func (n *Node) storeMetas() {
+	if n.cluster.Version() < clusterversion.MetaMembership {
+		return
+	}
+	if err := n.background.Submit(n.metas.Write); err != nil {
+		n.logger.Debug("cannot schedule writing the list of meta servers", zap.Error(err))
+	}
 }
 
 func (n *Node) diskSpeed() *proto.DiskSpeed {
@@ -88,6 +123,7 @@ func (s *metaServer) Assign(a *proto.Assignments, complete bool) {
 	n, shards := s.node, s.node.shards
 	if n.cluster.Raise(a.ClusterVersion) {
 		n.forPartitions((*partition).applyClusterVersion)
+		n.storeMetas()
 	}
 	n.cluster.Join(a.Cluster, featureHost{shards[0]}.Background, n.logger)
 	s.applyACL(a.Access, complete)

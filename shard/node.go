@@ -76,6 +76,7 @@ type Node struct {
 	shared        *rocks.Shared
 	shards        []*Shard
 	link          *metalink.Link
+	metas         *metalink.Members
 	guard         *access.Guard // who may do what; nil when nobody has to log in
 	proving       *lane.Lane    // credentials are looked at here
 	aclCache      *auth.ACLCache
@@ -157,6 +158,7 @@ func Start(opts Options) (*Node, error) {
 	n.remotes.Resolve, n.home.Resolve = opts.resolver().LookupHost, opts.resolver().LookupHost
 	n.disks = datadir.NewSet(opts.DataDirs)
 	n.disks.FS = cmp.Or(opts.FS, n.disks.FS)
+	n.metas = &metalink.Members{Configured: opts.Metas, Dirs: n.disks.Present, Logger: n.logger}
 	n.quarantined = datadir.NewQuarantineWatch(n.disks, n.statusChanged)
 	n.cleaner = datadir.NewCleaner(n.disks, datadir.Retention{Failed: opts.KeepErrors, Garbage: opts.KeepGarbage, Originals: opts.KeepErrors}, n.clock, n.logger)
 	if err := n.start(); err != nil {
@@ -198,6 +200,7 @@ func (n *Node) start() error {
 	n.incarnation = n.started.UnixNano()
 	n.aclCache = &auth.ACLCache{Guard: n.guard, Dirs: n.disks, Encrypt: n.opts.Encrypt, Logger: n.logger}
 	n.aclCache.Restore()
+	n.restoreMetas()
 	if found.Key != nil {
 		n.opts.Shared.Key, n.opts.Shared.Encrypt = found.Key[:], n.opts.Encrypt
 	}

@@ -179,10 +179,10 @@ func (sh *Shard) dropReplacedPeers() {
 	})
 }
 
-// serverAddresses is the secure.Directory of a replica server: the configured meta servers, and the
+// serverAddresses is the secure.Directory of a replica server: the meta servers, and the
 // replica servers that they have named.
 func (n *Node) serverAddresses(ctx context.Context) (addresses []string, complete bool) {
-	addresses = slices.Clone(n.opts.Metas)
+	addresses = slices.Clone(n.metas.Current())
 	if !n.complete.Load() {
 		return addresses, false
 	}

@@ -81,7 +81,8 @@ type Config struct {
 	Version, Commit string
 	Build           string // version and libraries, for display
 	Started         time.Time
-	Metas           []string
+	Metas           *metalink.Members
+	Cluster         func() proto.ClusterUUID
 	Text            string // the effective configuration, as TOML
 
 	Loops []Loop

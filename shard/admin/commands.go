@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -73,6 +74,7 @@ func Commands() map[string]Command {
 			slowlog.Usage(), traceCommand},
 		"nfs.max_copy_rate_megabytes_per_disk": {control, "what copying replicas may move per second, both directions together, in MiB; 0 is no limit",
 			"[num | DEFAULT]", instant((*Server).copyRate)},
+		proto.MetaListCommand:        {proto.NeedLogin, "the meta servers that this server knows", "", instant((*Server).metasText)},
 		"perf-counters":              {settings, "query perf counters, filtered by OR of POSIX basic regular expressions", "[regexp]...", perfCounters(matchExpression)},
 		"perf-counters-by-substr":    {settings, "query perf counters, filtered by OR of substrs", "[substr]...", perfCounters(matchText(strings.Contains))},
 		"perf-counters-by-prefix":    {settings, "query perf counters, filtered by OR of prefix strings", "[prefix]...", perfCounters(matchText(strings.HasPrefix))},
@@ -84,6 +86,11 @@ func Commands() map[string]Command {
 		"replica.query-progress":     {settings, "Query the progress of decrees, including both local writes and duplications", idsUsage, (*Server).queryProgress},
 		"replica.trigger-checkpoint": {control, "Trigger replicas to do checkpoint by app_id or app_id.partition_id", idsUsage, (*Server).triggerCheckpoints},
 	}
+}
+
+func (s *Server) metasText([]string) string {
+	text, _ := json.Marshal(proto.MetaList{Cluster: s.Cluster().String(), Metas: s.Metas.Current()}) // strings only
+	return string(text)
 }
 
 const idsUsage = "[id1,id2,...] (where id is 'app_id' or 'app_id.partition_id')"

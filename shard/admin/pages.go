@@ -109,7 +109,7 @@ func NeedOfPage(req *httpfront.Request) proto.Need {
 // ConsoleOrigin lets the consoles of the metas, and nobody else's scripts, read pages.
 func (s *Server) ConsoleOrigin(origin string) string {
 	scheme, address, _ := strings.Cut(origin, "://")
-	if (scheme == "http" || scheme == "https") && slices.Contains(s.Metas, address) {
+	if (scheme == "http" || scheme == "https") && slices.Contains(s.Metas.All(), address) {
 		return origin
 	}
 	return ""

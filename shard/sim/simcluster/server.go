@@ -50,6 +50,7 @@ type Server struct {
 	cluster *Cluster
 	host    string // as others are given it
 	dir     string
+	joins   bool // node.join
 	process *simnet.Process
 	mount   *mount
 	stop    func(context.Context) error // nil unless it runs
@@ -110,7 +111,8 @@ func (s *Server) startMeta(logins *login.Authenticator, clock *timesource.Source
 			return s.cluster.clients.LookupNetIP(ctx, "ip", host)
 		},
 	}
-	for _, m := range s.cluster.Metas {
+	o.Join = s.joins
+	for _, m := range s.cluster.metas() {
 		o.Peers = append(o.Peers, metasvc.Peer{Address: m.Address(), Raft: m.address(raftPort)})
 	}
 	if s.cluster.Meta != nil {

@@ -81,6 +81,7 @@ type Cluster struct {
 
 	mu       sync.Mutex
 	failures []error
+	retired  []*Server // former meta servers
 }
 
 // ClientIP is the host of all clients.
@@ -192,7 +193,7 @@ func (c *Cluster) close() error {
 	}
 	c.clients.Kill(false)
 	var stopped sync.WaitGroup
-	for _, s := range slices.Concat(c.Metas, c.Replicas) {
+	for _, s := range slices.Concat(c.Metas, c.Replicas, c.retired) {
 		if s.Running() {
 			c.logs.mute(s.Name, true)
 			s.process.Kill(false)
@@ -210,7 +211,7 @@ func (c *Cluster) Dir() string { return c.root }
 func (c *Cluster) secretFile() string { return filepath.Join(c.root, "secret") }
 
 func (c *Cluster) metaAddresses() (addresses []string) {
-	for _, m := range c.Metas {
+	for _, m := range c.metas() {
 		addresses = append(addresses, m.Address())
 	}
 	return addresses

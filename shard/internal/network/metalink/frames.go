@@ -43,8 +43,8 @@ func (l *Link) take(f *proto.PeerFrame) error {
 				return err
 			}
 			l.revision = max(l.revision, a.Revision)
-			l.learnMetas(a.Metas)
 			l.assign(a, false)
+			l.learnMetas(a.Metas)
 			return nil
 		})
 	case proto.PeerProposal:
@@ -136,12 +136,12 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 	}
 	l.revision = ack.Revision
 	l.restartSilence()
-	l.learnMetas(ack.Metas)
 	clear(l.warned)
 	clear(l.unanswered)
 	l.Logger.Info("connected to the meta leader", zap.String("meta", l.address), zap.Int("tables", len(ack.Apps)), zap.Int("partitions", len(ack.Partitions)))
 	l.assign(&proto.Assignments{Apps: ack.Apps, Partitions: ack.Partitions, Nodes: ack.Nodes, Settings: ack.Settings, Access: ack.Access,
 		Cluster: ack.Cluster, ClusterVersion: ack.ClusterVersion}, true)
+	l.learnMetas(ack.Metas)
 	// Its vote may complete a majority, and the other servers need its Redis address.
 	if l.time.unsettled || l.Redis != nil && l.Redis() != nil {
 		l.sendBeacon()

@@ -14,8 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -53,6 +51,8 @@ type Server interface {
 	Refused(g proto.GPID, err proto.ErrCode)
 	// Rejected says why the leader does not admit the server. It is called after every attempt.
 	Rejected(why *proto.HelloRefusal)
+	// MetasNamed follows each list of the meta group; changed is true if Config.Metas has changed.
+	MetasNamed(changed bool)
 }
 
 // Integrity is the part of the server that finds and repairs corruption. Its methods are called on
@@ -77,7 +77,7 @@ type Host interface {
 // Config of a link.
 type Config struct {
 	Life        context.Context // ends the search for the leader
-	Metas       []string
+	Metas       *Members
 	ClusterName string
 	Node        proto.NodeID
 	Incarnation int64
@@ -114,9 +114,7 @@ type Link struct {
 	server  Server
 	host    Host
 	dialer  *lane.Lane
-	metas   []string
-	known   atomic.Pointer[[]string] // metas, for other goroutines
-	search  *search                  // nil while the leader answers
+	search  *search // nil while the leader answers
 	ref     loop.Ref
 	up      bool // Hello was accepted
 	changes bool // meta accepts incremental status reports
@@ -153,7 +151,7 @@ func New(c Config, s Server, host Host, dialer *lane.Lane) *Link {
 		var d net.Dialer
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
 	}
-	return &Link{Config: c, server: s, host: host, dialer: dialer, metas: c.Metas, asked: map[proto.GPID]proto.UpdateConfig{}, warned: map[string]int64{},
+	return &Link{Config: c, server: s, host: host, dialer: dialer, asked: map[proto.GPID]proto.UpdateConfig{}, warned: map[string]int64{},
 		unanswered: map[string]int{}}
 }
 
@@ -186,7 +184,7 @@ func (l *Link) startSearch(delay time.Duration) {
 		})
 	}
 	l.search = s
-	metas, last := l.metas, l.address
+	metas, last := l.Metas.All(), l.address
 	if l.dialer.Submit(func() { s.run(ctx, metas, last, delay) }) != nil { // earlier searches are still ending
 		l.host.After(l.askPause(), func() {
 			if l.search == s {
@@ -386,32 +384,11 @@ func (l *Link) ackTimeout() time.Duration {
 	return silence.Rule{Limit: l.AckTimeout, Doublings: maxTimeoutDoublings}.Patience(l.unanswered[l.address])
 }
 
-// maxMetas bounds the metas that the node remembers besides those of its configuration: a group has
-// five at most.
-const maxMetas = 16
-
-// learnMetas records the members of the meta group, which may have changed since the configuration
-// was written. The configured addresses are kept after them.
+// learnMetas records the members of the meta group, if a message has them.
 func (l *Link) learnMetas(group []string) {
-	if len(group) == 0 || len(group) > maxMetas {
-		return
+	if len(group) > 0 {
+		l.server.MetasNamed(l.Metas.learn(l.Cluster(), l.address, group))
 	}
-	metas := slices.Clone(group)
-	for _, a := range l.Metas {
-		if !slices.Contains(metas, a) {
-			metas = append(metas, a)
-		}
-	}
-	l.metas = metas
-	l.known.Store(&metas)
-}
-
-// KnownMetas returns the addresses of all meta servers. It may be called from any goroutine.
-func (l *Link) KnownMetas() []string {
-	if known := l.known.Load(); known != nil {
-		return *known
-	}
-	return l.Metas
 }
 
 // Ask carries a replica's request for a change of configuration.

@@ -52,7 +52,7 @@ func (s *search) run(ctx context.Context, metas []string, last string, delay tim
 func (s *search) start(ctx context.Context, address string, delay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.Contains(s.started, address) || len(s.started) >= len(s.Metas)+2*maxMetas {
+	if slices.Contains(s.started, address) || len(s.started) >= len(s.Metas.Configured)+2*maxMetas {
 		return
 	}
 	s.started = append(s.started, address)

@@ -98,6 +98,7 @@ type emptyServer struct{ Server }
 func (emptyServer) Describe(done func(*proto.NodeHello))       { done(&proto.NodeHello{}) }
 func (emptyServer) Status(bool, func(*proto.NodeStatusReport)) {}
 func (emptyServer) Assign(*proto.Assignments, bool)            {}
+func (emptyServer) MetasNamed(bool)                            {}
 
 // outboundOnly is a loop's handler without a listener.
 type outboundOnly struct{ loop.Sink }
@@ -139,8 +140,9 @@ func startLink(t *testing.T, listed ...*fakeMeta) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		},
 	}
+	c.Metas = &Members{}
 	for _, m := range listed {
-		c.Metas = append(c.Metas, m.address)
+		c.Metas.Configured = append(c.Metas.Configured, m.address)
 	}
 	if err := host.PostMust(New(c, emptyServer{}, impatientHost{host}, dialer).Start); err != nil {
 		t.Fatal(err)

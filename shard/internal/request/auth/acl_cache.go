@@ -74,11 +74,8 @@ func (c *ACLCache) Write() {
 	if c.Encrypt {
 		content = encryption.EncryptBytes(c.Dirs.Key(), content)
 	}
-	for _, d := range c.Dirs.All() {
-		if d.Away() != "" {
-			continue
-		}
-		path := filepath.Join(d.Path, ACLCacheFile)
+	for _, dir := range c.Dirs.Present() {
+		path := filepath.Join(dir, ACLCacheFile)
 		if err := writeSecret(path, content); err != nil {
 			c.Logger.Warn("cannot store the users and grants", zap.String("file", path), zap.Error(err))
 		}

@@ -70,6 +70,16 @@ func (s *Set) FoundTable(g proto.GPID) proto.TableIdentity {
 	return s.tables[g]
 }
 
+// Present returns the paths of the data directories that are not Away.
+func (s *Set) Present() (paths []string) {
+	for _, d := range s.All() {
+		if d.Away() == "" {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
+}
+
 // Quarantined lists the directories that were set aside AsQuarantined. It blocks.
 func (s *Set) Quarantined() (paths []string) {
 	for _, d := range s.All() {

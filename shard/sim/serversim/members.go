@@ -1,0 +1,34 @@
+package serversim
+
+import (
+	"context"
+
+	"pegasus/shard/sim/simcluster"
+)
+
+// replaceMeta replaces a meta server, which may be dead. The first one stays, so that a server that
+// is cut off meanwhile still knows a member.
+func (f *injector) replaceMeta() {
+	c := f.cluster
+	if len(c.Metas) != 3 {
+		f.loseMeta()
+		return
+	}
+	f.with(c.Metas[1:], func(old *simcluster.Server) {
+		defer f.disturb(outage|delay, "replacement of a meta server", old.Name)()
+		if f.rand.oneIn(2) {
+			f.control(old.Kill)
+		}
+		successor := c.NewMeta()
+		f.taken[successor] = true
+		f.control(successor.Start)
+		f.must("progress", "the replacement of "+old.Name, recoveryTime, func(ctx context.Context) error {
+			return c.ReplaceMeta(ctx, old, successor)
+		})
+		if old.Running() {
+			f.control(old.Kill)
+		}
+		c.RetireMeta(old)
+		f.taken[successor] = false
+	})
+}
