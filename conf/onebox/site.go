@@ -15,13 +15,17 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Site is a cluster on several machines. Each host has a replica server, the first ones a meta
-// server as well.
+const metaFile, replicaFile = "meta.toml", "replica.toml"
+
+// Site is a cluster on several machines. Each host has a replica server, and by default the first
+// ones have a meta server as well.
 type Site struct {
 	Name  string   // cluster_name
 	Hosts []string // names or IP addresses
 	Metas int      // 1, 3 or 5; 0 means three, or one where there are fewer than three hosts
 	Data  string   // folder of the data, on all machines
+	// MetaHosts, if not empty, are the hosts of the meta servers. They need not be among Hosts.
+	MetaHosts []string
 	// Secure requires TLS and logins. Write then also creates certificates and secrets.
 	Secure bool
 	// RedisPort, if not 0, is the port for Redis clients on every host. RedisTables are the tables
@@ -41,12 +45,18 @@ type Site struct {
 
 // Write writes each server's configuration to a directory below dir that is named after its host.
 // Existing files must match what it would write, so hosts can be added without losing manual
-// changes.
+// changes. If the MetaGroup has changed, Write updates the lists of meta servers in them.
 func (s Site) Write(dir string) error {
 	if err := s.check(); err != nil {
 		return err
 	}
-	files := s.files(dir)
+	group, err := s.MetaGroup(dir)
+	if err != nil {
+		return err
+	}
+	regroup := group.Changed() || len(s.MetaHosts) > 0
+	s.MetaHosts = group.Hosts
+	p, files := s.plan(), s.files(dir, group)
 	paths := make([]string, 0, len(files))
 	for path, text := range files {
 		switch have, err := os.ReadFile(path); {
@@ -54,8 +64,8 @@ func (s Site) Write(dir string) error {
 			paths = append(paths, path)
 		case err != nil:
 			return err
-		case string(have) != text:
-			return fmt.Errorf("%s exists and has other contents: repeat the flags of the first time, --metas among them, or choose another directory with --out", path)
+		case string(have) != text && (!regroup || p.withMetas(string(have)) != text):
+			return fmt.Errorf("%s exists and has other contents: repeat the flags of the first time, or choose another directory with --out", path)
 		}
 	}
 	slices.Sort(paths)
@@ -71,10 +81,28 @@ func (s Site) Write(dir string) error {
 		}
 	}
 	if s.Secure {
-		return s.secure(dir)
+		if err := s.secure(dir); err != nil {
+			return err
+		}
+		if err := s.writeShellFile(dir, group); err != nil {
+			return err
+		}
+	}
+	if regroup && group.existing {
+		return s.updateMetas(dir, group)
 	}
 	return nil
 }
+
+func (s Site) metaHosts() []string {
+	if len(s.MetaHosts) > 0 {
+		return s.MetaHosts
+	}
+	return s.Hosts[:max(0, min(s.metas(), len(s.Hosts)))]
+}
+
+// AllHosts returns Hosts, followed by the hosts that have only a meta server.
+func (s Site) AllHosts() []string { return slices.Concat(s.Hosts, without(s.MetaHosts, s.Hosts)) }
 
 func (s Site) metas() int {
 	switch {
@@ -105,7 +133,7 @@ func (s Site) check() error {
 		return errors.New("no hosts: want the names or addresses of the machines")
 	}
 	seen := map[string]bool{}
-	for _, h := range s.Hosts {
+	for _, h := range s.AllHosts() {
 		ip := net.ParseIP(h)
 		switch {
 		case ip.To4() == nil && ip.IsLinkLocalUnicast():
@@ -129,6 +157,9 @@ func (s Site) check() error {
 		return fmt.Errorf("tables %q for Redis clients: want at least one name of %s", s.RedisTables, proto.TableNameRule)
 	case len(s.Zones) > 0 && (len(s.Zones) != len(s.Hosts) || !all(s.Zones, zoneName.MatchString)):
 		return fmt.Errorf("zones %q: want a name such as eu-west-1a for each of the %d hosts", s.Zones, len(s.Hosts))
+	case len(s.MetaHosts) > 5 || len(slices.Compact(slices.Sorted(slices.Values(s.MetaHosts)))) < len(s.MetaHosts):
+		return fmt.Errorf("meta hosts %q: want 1 to 5 different hosts", s.MetaHosts)
+	case len(s.MetaHosts) > 0:
 	case n != 1 && n != 3 && n != 5:
 		return fmt.Errorf("%d meta servers: want 1, 3 or 5, because a majority of them must run", n)
 	case n > len(s.Hosts):
@@ -142,17 +173,17 @@ func (s Site) plan() plan {
 	if s.Secure {
 		p.secured = tlsSection("") + loginSection("", DefaultMinPasswordLength)
 	}
-	for i, h := range s.Hosts {
-		if i < s.metas() {
-			p.metas = append(p.metas, metaPlan{host: h, serve: metaPort, raft: raftPort})
-		}
+	for _, h := range s.metaHosts() {
+		p.metas = append(p.metas, metaPlan{host: h, serve: metaPort, raft: raftPort})
+	}
+	for _, h := range s.Hosts {
 		p.replicas = append(p.replicas, replicaPlan{host: h, serve: repPort})
 	}
 	return p
 }
 
 // files returns the content of every file by its path.
-func (s Site) files(dir string) map[string]string {
+func (s Site) files(dir string, group MetaGroup) map[string]string {
 	const head = `# The %[1]v server of %[2]s. Only settings that differ from the defaults are here.
 # conf/pegasus-%[1]v.toml in /usr/share/doc/pegasus explains every key.
 
@@ -164,7 +195,10 @@ cluster_name = %[3]q
 		if s.AllInterfaces {
 			node += fmt.Sprintf("raft_listen = %q\n", s.listen(m.host, m.raft))
 		}
-		files[filepath.Join(dir, m.host, "meta.toml")] = fmt.Sprintf(head, Meta, m.host, s.Name) +
+		if group.joins(dir, m.host) {
+			node += joinLine
+		}
+		files[filepath.Join(dir, m.host, metaFile)] = fmt.Sprintf(head, Meta, m.host, s.Name) +
 			node + fmt.Sprintf("data_dir = %q\n", filepath.Join(s.Data, "meta")) + p.peers() + p.secured
 	}
 	for i, r := range p.replicas {
@@ -188,7 +222,7 @@ cluster_name = %[3]q
 				text += fmt.Sprintf("sentinel_listen = %q\n", s.listen(r.host, ports.sentinel))
 			}
 		}
-		files[filepath.Join(dir, r.host, "replica.toml")] = text + p.secured
+		files[filepath.Join(dir, r.host, replicaFile)] = text + p.secured
 	}
 	return files
 }
@@ -238,7 +272,7 @@ func (s Site) secure(dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, h := range s.Hosts {
+	for _, h := range s.AllHosts() {
 		to := filepath.Join(dir, h)
 		if err := os.MkdirAll(to, 0o700); err != nil {
 			return err
@@ -248,14 +282,12 @@ func (s Site) secure(dir string) error {
 			return err
 		}
 	}
-	text := "# For pegasus-shell --config. Files are relative to this one.\n\n" +
-		shellCluster(s.Name, s.MetaAddresses(), Access{fileAuthority, adminName, filePassword})
-	return replace(filepath.Join(dir, ShellFile), []byte(text))
+	return nil
 }
 
 func load(path string) error {
 	var err error
-	if filepath.Base(path) == "meta.toml" {
+	if filepath.Base(path) == metaFile {
 		_, err = conf.LoadMeta(path)
 	} else {
 		_, err = conf.LoadReplica(path)

@@ -21,7 +21,7 @@ type optionalPorts struct{ shards, copies, sentinel int }
 func (s Site) optionalPorts(dir string) optionalPorts {
 	var existing string
 	for _, h := range s.Hosts {
-		text, _ := os.ReadFile(filepath.Join(dir, h, "replica.toml")) // Write reports an unreadable file
+		text, _ := os.ReadFile(filepath.Join(dir, h, replicaFile)) // Write reports an unreadable file
 		existing += string(text)
 	}
 	port := func(key string, number int) int {

@@ -18,7 +18,8 @@ const initUsage = `pegasus-onebox init [flags] HOST HOST HOST ...
 
 Writes the configuration of a cluster on several machines: a directory for each host, with replica.toml
 and, for the first ones, meta.toml. HOST is a name that all machines know, or an IP address. Run it
-again with more hosts to add servers; it changes no file that exists.
+again with more hosts to add servers; it changes no file that exists. To replace a meta server, run it
+with the new host in place of the old one, or with --meta-hosts; it then updates the lists of meta servers.
 
 flags:
 `
@@ -33,6 +34,7 @@ func initialise(args []string, out io.Writer) error {
 	dir := f.String("out", "", "directory to write to (default the name of the cluster)")
 	list := f.String("hosts", "", "file with the hosts, separated by spaces or lines, or lines of /etc/hosts; - is standard input")
 	f.IntVar(&site.Metas, "metas", 0, "meta servers, 1, 3 or 5 (default 3, or 1 for fewer than three hosts)")
+	metaHosts := f.String("meta-hosts", "", "hosts of the meta servers, separated by commas, in place of the first HOSTs; later runs keep them")
 	f.BoolVar(&site.Secure, "secure", false, "require TLS and logins: makes an authority, certificates, secrets and a first administrator, too")
 	f.StringVar(&site.Data, "data", "/var/lib/pegasus", "directory of the data on the machines")
 	redis := f.Bool("redis", false, "give every replica server a port for Redis clients")
@@ -58,11 +60,14 @@ func initialise(args []string, out io.Writer) error {
 		}
 		site.Hosts = append(site.Hosts, hosts...)
 	}
-	for i, host := range site.Hosts {
-		if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
-			site.Hosts[i] = ip.Unmap().String()
+	if *metaHosts != "" {
+		if site.Metas != 0 {
+			return errors.New("init: --metas and --meta-hosts both choose the meta servers; give one of them")
 		}
+		site.MetaHosts = strings.Split(*metaHosts, ",")
 	}
+	normalizeHosts(site.Hosts)
+	normalizeHosts(site.MetaHosts)
 	tablesGiven := false
 	f.Visit(func(g *flag.Flag) {
 		*redis = *redis || strings.HasPrefix(g.Name, "redis-")
@@ -89,12 +94,57 @@ func initialise(args []string, out io.Writer) error {
 	if *dir == "" {
 		*dir = site.Name
 	}
+	group, _ := site.MetaGroup(*dir) // Write reports the error
 	if err := site.Write(*dir); err != nil {
 		return fmt.Errorf("init: %w", err)
+	}
+	site.MetaHosts = group.Hosts
+	if group.Changed() {
+		printGroupSteps(out, site, group, *dir)
+		return nil
 	}
 	printNextSteps(out, site, *dir)
 	printRedisSteps(out, site, *layout)
 	return nil
+}
+
+func normalizeHosts(hosts []string) {
+	for i, host := range hosts {
+		hosts[i] = strings.TrimSpace(host)
+		if ip, err := netip.ParseAddr(strings.Trim(hosts[i], "[]")); err == nil {
+			hosts[i] = ip.Unmap().String()
+		}
+	}
+}
+
+// printGroupSteps prints the steps that bring a changed meta group into a running cluster.
+func printGroupSteps(out io.Writer, site onebox.Site, group onebox.MetaGroup, dir string) {
+	shell := "pegasus-shell -c " + shellWord(strings.Join(site.MetaAddresses(), ","))
+	if site.Secure {
+		shell = "pegasus-shell --config " + filepath.Join(dir, onebox.ShellFile)
+	}
+	fmt.Fprintf(out, "changed the meta group in %s to %s; next steps (docs/operate/meta-servers.md):\n\n", dir, strings.Join(group.Hosts, ", "))
+	if len(group.Added) > 0 {
+		fmt.Fprintf(out, `  install the package on each new machine, then copy its configuration there:
+    %s
+  on %s, with an empty data directory:
+    sudo -u pegasus pegasus-meta --check-host --config /etc/pegasus/meta.toml
+    sudo systemctl enable --now pegasus-meta
+`, copyCommand(site, group.Added, filepath.Clean(dir)), strings.Join(group.Added, ", "))
+	}
+	fmt.Fprintln(out, "  here:")
+	for _, host := range group.Added {
+		serve, raft := onebox.MetaEndpoints(host)
+		fmt.Fprintf(out, "    %s meta_add %s %s\n", shell, shellWord(serve), shellWord(raft))
+	}
+	for _, host := range group.Removed {
+		serve, _ := onebox.MetaEndpoints(host)
+		fmt.Fprintf(out, "    %s meta_remove %s\n", shell, shellWord(serve))
+	}
+	if len(group.Removed) > 0 {
+		fmt.Fprintf(out, "  on %s:\n    sudo systemctl disable --now pegasus-meta\n", strings.Join(group.Removed, ", "))
+	}
+	fmt.Fprintf(out, "\nStart pegasus-replica on new hosts as usual. If the cluster has never run, remove %s and repeat init instead.\n", dir)
 }
 
 func readHosts(path string) ([]string, error) {
@@ -117,8 +167,12 @@ func readHosts(path string) ([]string, error) {
 func printNextSteps(out io.Writer, site onebox.Site, dir string) {
 	metas := site.MetaAddresses()
 	meta := "each machine"
-	if len(metas) < len(site.Hosts) {
-		meta = strings.Join(site.Hosts[:len(metas)], ", ")
+	if len(metas) < len(site.AllHosts()) {
+		meta = strings.Join(site.MetaHosts, ", ")
+	}
+	replica := "each machine"
+	if len(site.Hosts) < len(site.AllHosts()) {
+		replica = strings.Join(site.Hosts, ", ")
 	}
 	fmt.Fprintf(out, `wrote the configuration of %d meta and %d replica servers to %s; next steps:
 
@@ -127,10 +181,10 @@ func printNextSteps(out io.Writer, site onebox.Site, dir string) {
   on %s:
     sudo -u pegasus pegasus-meta --check-host --config /etc/pegasus/meta.toml
     sudo systemctl enable --now pegasus-meta
-  then on each machine:
+  then on %s:
     sudo -u pegasus pegasus-replica --check-host --config /etc/pegasus/replica.toml
     sudo systemctl enable --now pegasus-replica
-`, len(metas), len(site.Hosts), dir, firewallStep(site.Ports(dir)), copyCommand(site, filepath.Clean(dir)), meta)
+`, len(metas), len(site.Hosts), dir, firewallStep(site.Ports(dir)), copyCommand(site, site.AllHosts(), filepath.Clean(dir)), meta, replica)
 	if !site.Secure {
 		fmt.Fprintf(out, "  from any of them:\n    pegasus-shell -c %s\n", shellWord(strings.Join(metas, ",")))
 		return
@@ -189,8 +243,8 @@ func printRedisSteps(out io.Writer, site onebox.Site, layout string) {
 }
 
 // copyCommand returns the command that copies each machine's files to it.
-func copyCommand(site onebox.Site, dir string) string {
-	hosts, target := strings.Join(site.Hosts, " "), "root@$host:/etc/pegasus/"
+func copyCommand(site onebox.Site, machines []string, dir string) string {
+	hosts, target := strings.Join(machines, " "), "root@$host:/etc/pegasus/"
 	if strings.Contains(hosts, ":") {
 		target = `"root@[$host]:/etc/pegasus/"`
 	}

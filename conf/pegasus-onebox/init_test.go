@@ -2,12 +2,14 @@ package main
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"pegasus/conf"
+	"pegasus/netcore/testenv"
 )
 
 func TestInitWithRedisAndZones(t *testing.T) {
@@ -60,5 +62,83 @@ func TestInvalidFlagsOfInitAndDev(t *testing.T) {
 		if err := realMain(t.Context(), args, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", line, err, want)
 		}
+	}
+}
+
+func TestInitReplacesMetaServers(t *testing.T) {
+	dir := t.TempDir()
+	run := func(line string) (string, error) {
+		var out strings.Builder
+		err := realMain(t.Context(), strings.Fields("init --secure --cluster shop --out "+dir+" "+line), &out)
+		return out.String(), err
+	}
+	// expect runs init, and checks the group in every file of the given hosts.
+	expect := func(line string, group, joining []string, steps ...string) {
+		t.Helper()
+		out, err := run(line)
+		testenv.Must(t, err)
+		for _, step := range steps {
+			if !strings.Contains(out, step) {
+				t.Errorf("%s: no %q in\n%s", line, step, out)
+			}
+		}
+		var want []string
+		for _, host := range group {
+			want = append(want, host+":34601")
+		}
+		shell, err := conf.LoadShell(filepath.Join(dir, "shell.toml"))
+		testenv.Must(t, err)
+		lists := map[string][]string{"shell.toml": shell.Clusters[0].Metas}
+		replicas, _ := filepath.Glob(filepath.Join(dir, "*", "replica.toml"))
+		for _, path := range replicas {
+			c, err := conf.LoadReplica(path)
+			testenv.Must(t, err)
+			lists[path] = c.Metas
+		}
+		metas, _ := filepath.Glob(filepath.Join(dir, "*", "meta.toml"))
+		for _, path := range metas {
+			c, err := conf.LoadMeta(path) // fails for a host that is not in the group
+			testenv.Must(t, err)
+			_, err = os.Stat(filepath.Join(filepath.Dir(path), "server.key"))
+			testenv.Must(t, err)
+			for _, p := range c.Peers {
+				lists[path] = append(lists[path], p.Address)
+			}
+			if (c.Node.Join == "yes") != slices.Contains(joining, filepath.Base(filepath.Dir(path))) {
+				t.Errorf("%s: join = %q in %s", line, c.Node.Join, path)
+			}
+		}
+		for path, got := range lists {
+			if !slices.Equal(got, want) || len(metas) != len(group) {
+				t.Errorf("%s: %s has %v, want %v; meta files: %v", line, path, got, want, metas)
+			}
+		}
+	}
+	expect("db1 db2 db3", []string{"db1", "db2", "db3"}, nil)
+	path := filepath.Join(dir, "shell.toml")
+	text, err := os.ReadFile(path)
+	testenv.Must(t, err)
+	const edit = "\n[[clusters]]\nname = \"paris\"\nmetas = [\"paris1:34601\"]\n"
+	testenv.Must(t, os.WriteFile(path, append(text, edit...), 0o600))
+
+	expect("db1 db3 db4", []string{"db1", "db4", "db3"}, []string{"db4"}, "for host in db4;", "meta_add db4:34601 db4:34611", "meta_remove db2:34601")
+	expect("db1 db3 db4 --meta-hosts m1,db3,db4", []string{"m1", "db3", "db4"}, []string{"m1", "db4"}, "meta_remove db1:34601")
+	expect("db1 db3 db4 db5", []string{"m1", "db3", "db4"}, []string{"m1", "db4"}, "on m1, db3, db4:", "then on db1, db3, db4, db5:")
+	for line, want := range map[string]string{
+		"db4":                              "db3 has a meta server, but is not among the hosts",
+		"db1 db3 db4 db5 db6 --metas 5":    "name the new group with --meta-hosts",
+		"db1 db3 db4 --meta-hosts x,y,z":   "replace them in two steps",
+		"db1 db3 db4 --meta-hosts db3,db3": "want 1 to 5 different hosts",
+		"db1 db3 db4 --meta-hosts m1,":     `host ""`,
+		"db1 db3 db6 --redis-tables a":     "exists and has other contents",
+		"db1 --metas 1 --meta-hosts db1":   "give one of them",
+	} {
+		if _, err := run(line); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", line, err, want)
+		}
+	}
+	expect("db1 db3 db4", []string{"m1", "db3", "db4"}, []string{"m1", "db4"})
+	if text, _ := os.ReadFile(path); !strings.HasSuffix(string(text), edit) {
+		t.Errorf("shell.toml has lost the operator's cluster:\n%s", text)
 	}
 }
