@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/recovery"
@@ -172,8 +173,11 @@ func (c *Core) grow(now Now, g proto.GPID, a *state.App, primary *member, out *E
 	if act, ok := avoid.restore(now, primary, out); ok {
 		return act, act.to == nil
 	}
-	if c.mayReturn(now, g, a) {
-		return action{}, true
+	if last := c.awaited(now, g, a); last != nil {
+		if c.mayReturn(last, avoid) {
+			return action{}, true
+		}
+		c.retryUntilVerdict(now, g, last)
 	}
 	if !c.autoFrozen() {
 		c.clearAway(now, g, p, out)
@@ -186,26 +190,48 @@ func (c *Core) grow(now Now, g proto.GPID, a *state.App, primary *member, out *E
 	return action{typ: proto.CTAddSecondary, node: m.id, to: primary}, false
 }
 
-// mayReturn tells whether it is better to wait for the member that was lost last than to copy everything to another
-// node: while enough members remain, and not for ever.
-func (c *Core) mayReturn(now Now, g proto.GPID, a *state.App) bool {
+// awaited returns the member that was lost last, if the group can afford to wait for it rather than
+// copy everything to another node: while enough members remain, and not for ever.
+func (c *Core) awaited(now Now, g proto.GPID, a *state.App) *member {
 	p := &a.Partitions[g.Part]
 	at, known := c.dropped[g]
 	if !known || len(p.LastDrops) == 0 || p.Members() < int(c.MinReplicas(a)) || now.Mono-at > c.assignDelay() {
-		return false
+		return nil
 	}
 	last := p.LastDrops[len(p.LastDrops)-1]
 	m := c.byID[last]
 	// A node that lost its address to another one does not come back: its disk was wiped, or its machine replaced.
 	if m == nil || !c.st.Node(last).Address.IsValid() || c.st.BlackListed(last) {
-		return false
+		return nil
 	}
-	avoid := c.avoiding(g, a)
-	if avoid.affected() {
-		return false // writes stay slow until there is another member
+	if c.avoiding(g, a).affected() {
+		return nil // writes stay slow until there is another member
 	}
-	mode := c.st.Node(last).Mode
-	return (!m.usable() || avoid.barred(last)) && mode != state.NodeLeaving || mode == state.NodeDraining || mode == state.NodeDrained
+	return m
+}
+
+// mayReturn reports whether a former member cannot rejoin now, but is expected to.
+func (c *Core) mayReturn(m *member, avoid avoidance) bool {
+	mode := c.st.Node(m.id).Mode
+	return (!m.usable() || avoid.barred(m.id)) && mode != state.NodeLeaving || mode == state.NodeDraining || mode == state.NodeDrained
+}
+
+// verdictTime is how long a network fault may take to cause a probation. Peers without traffic to a
+// server notice the loss of large packets only by their probes.
+const verdictTime = 15 * time.Second
+
+// retryUntilVerdict gives a former member with an intact replica another attempt to rejoin. The
+// cause of its failure may be a network fault, and a server on probation keeps its replicas.
+func (c *Core) retryUntilVerdict(now Now, g proto.GPID, m *member) {
+	as := c.asks[g]
+	if as == nil || as.avoid != m.id || now.Mono-c.dropped[g] >= int64(verdictTime) || !c.network.enabled() {
+		return
+	}
+	_, open := m.reports[g]
+	_, closed := m.closed[g]
+	if (open || closed) && m.failure(g) == "" {
+		as.avoid = proto.NodeID{}
+	}
 }
 
 // newcomer returns the node for another secondary: one that was a member lately and has the data still, the newest
