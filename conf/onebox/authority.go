@@ -1,11 +1,11 @@
 package onebox
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"pegasus/netcore/pemfile"
 	"pegasus/netcore/tlsconn"
 )
 
@@ -74,7 +75,12 @@ func openAuthority(dir, cluster string) (*authority, error) {
 // loadAuthority reads the authority in a directory.
 func loadAuthority(dir string) (*authority, error) {
 	certFile, keyFile := filepath.Join(dir, fileAuthority), filepath.Join(dir, fileAuthorityKey)
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	chain, chainErr := pemfile.Read(certFile)
+	secret, secretErr := pemfile.Read(keyFile)
+	if err := cmp.Or(chainErr, secretErr); err != nil {
+		return nil, fmt.Errorf("the authority in %s: %w", dir, err)
+	}
+	pair, err := pemfile.KeyPair(chain, secret)
 	if err != nil {
 		return nil, fmt.Errorf("the authority in %s: %w", dir, err)
 	}

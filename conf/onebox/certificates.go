@@ -16,6 +16,7 @@ import (
 
 	"pegasus/netcore/access"
 	"pegasus/netcore/disk/atomicfile"
+	"pegasus/netcore/pemfile"
 )
 
 // RevocationList is the file that Revoke maintains in the directory of an authority.
@@ -157,14 +158,12 @@ func (a *authority) readIssued(path string) (*x509.Certificate, error) {
 
 // readPEM returns the first block of a type in a file.
 func readPEM(path, kind string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	f, err := pemfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == kind {
-			return block.Bytes, nil
-		}
+	if blocks := f.Blocks(kind); blocks != nil {
+		return blocks[0], nil
 	}
 	return nil, fmt.Errorf("%s has no PEM block of the type %s", path, kind)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"pegasus/netcore/clustertime/timesource"
+	"pegasus/netcore/pemfile"
 )
 
 // Files are the PEM files with a program's certificate and trusted authorities. They may change
@@ -85,8 +86,13 @@ func load(f Files, clock *timesource.Source, verify func(*certBundle, time.Time)
 	return i, nil
 }
 
+// paths returns the paths in the order of contents.
+func (f *Files) paths() [4]string {
+	return [...]string{f.Certificate, f.Key, f.Authorities, f.RevocationList}
+}
+
 func (f *Files) read() (c contents, err error) {
-	for i, path := range []string{f.Certificate, f.Key, f.Authorities, f.RevocationList} {
+	for i, path := range f.paths() {
 		if path == "" {
 			continue
 		}
@@ -99,10 +105,18 @@ func (f *Files) read() (c contents, err error) {
 
 func (i *Identity) parse(c *contents) (*certBundle, error) {
 	f, p, now := &i.files, &certBundle{revoked: revokedSet{}}, i.clock.Now()
+	var parsed [len(c)]*pemfile.File
+	var err error
+	for n, path := range f.paths() {
+		if parsed[n], err = pemfile.Parse(path, c[n]); err != nil {
+			return nil, err
+		}
+	}
+	chain, key, authorities, revocations := parsed[0], parsed[1], parsed[2], parsed[3]
 	if f.Certificate != "" {
-		pair, err := tls.X509KeyPair(c[0], c[1])
+		pair, err := pemfile.KeyPair(chain, key)
 		if err != nil {
-			return nil, fmt.Errorf("certificate %s with key %s: %w", f.Certificate, f.Key, err)
+			return nil, err
 		}
 		if now.After(pair.Leaf.NotAfter) {
 			return nil, fmt.Errorf("certificate %s: expired on %s", f.Certificate, pair.Leaf.NotAfter.Format(time.DateTime))
@@ -110,16 +124,30 @@ func (i *Identity) parse(c *contents) (*certBundle, error) {
 			return nil, fmt.Errorf("certificate %s: not valid before %s", f.Certificate, pair.Leaf.NotBefore.Format(time.DateTime))
 		}
 		p.certificates = []tls.Certificate{pair}
-		p.intermediates = parseCertificates(pair.Certificate[1:])
-	}
-	if f.Authorities != "" {
-		p.authorities = x509.NewCertPool()
-		if !p.authorities.AppendCertsFromPEM(c[2]) {
-			return nil, fmt.Errorf("authorities %s: no certificate in PEM found", f.Authorities)
+		if p.intermediates, err = x509.ParseCertificates(slices.Concat(pair.Certificate[1:]...)); err != nil {
+			return nil, fmt.Errorf("certificate %s: %w", f.Certificate, err)
 		}
 	}
-	if err := p.readRevocations(f, c); err != nil {
-		return nil, err
+	var issuers []*x509.Certificate
+	if f.Authorities != "" {
+		if issuers, err = authorities.Certificates(); err != nil {
+			return nil, err
+		}
+		p.authorities = x509.NewCertPool()
+		for _, a := range issuers {
+			p.authorities.AddCert(a)
+		}
+	}
+	issuers = append(issuers, p.intermediates...)
+	if err := p.revoked.add(authorities.Blocks(pemCRL), issuers); err != nil {
+		return nil, fmt.Errorf("authorities %s: %w", f.Authorities, err)
+	}
+	lists := revocations.Blocks(pemCRL)
+	if f.RevocationList != "" && lists == nil {
+		lists = [][]byte{c[3]} // DER
+	}
+	if err := p.revoked.add(lists, issuers); err != nil {
+		return nil, fmt.Errorf("revocation list %s: %w", f.RevocationList, err)
 	}
 	if i.verify != nil {
 		if err := i.verify(p, now); err != nil {
@@ -127,34 +155,6 @@ func (i *Identity) parse(c *contents) (*certBundle, error) {
 		}
 	}
 	return p, nil
-}
-
-func (b *certBundle) readRevocations(f *Files, c *contents) error {
-	bundled, separate := pemBlocks(c[2], pemCRL), pemBlocks(c[3], pemCRL)
-	if f.RevocationList != "" && separate == nil {
-		separate = [][]byte{c[3]} // DER
-	}
-	if bundled == nil && separate == nil {
-		return nil
-	}
-	issuers := append(parseCertificates(pemBlocks(c[2], "CERTIFICATE")), b.intermediates...)
-	if err := b.revoked.add(bundled, issuers); err != nil {
-		return fmt.Errorf("authorities %s: %w", f.Authorities, err)
-	}
-	if err := b.revoked.add(separate, issuers); err != nil {
-		return fmt.Errorf("revocation list %s: %w", f.RevocationList, err)
-	}
-	return nil
-}
-
-// parseCertificates skips malformed certificates, as x509.CertPool does.
-func parseCertificates(blocks [][]byte) (list []*x509.Certificate) {
-	for _, der := range blocks {
-		if c, err := x509.ParseCertificate(der); err == nil {
-			list = append(list, c)
-		}
-	}
-	return list
 }
 
 // Reload reloads the files if they have changed, and reports whether it did. Unusable files are

@@ -94,7 +94,7 @@ func TestFilesChange(t *testing.T) {
 		t.Error("the first certificate is shown still")
 	}
 
-	for text, problem := range map[string]string{"": "failed to find any PEM", "rubbish": "failed to find any PEM"} {
+	for text, problem := range map[string]string{"": "has no certificate in PEM", "rubbish": "has no certificate in PEM"} {
 		securetest.Put(t, f.Certificate, []byte(text))
 		look(false, "")
 		look(false, problem)

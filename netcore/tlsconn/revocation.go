@@ -3,7 +3,6 @@ package tlsconn
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,16 +18,6 @@ type revokedSet map[issuedSerial]struct{}
 
 // issuedSerial identifies a certificate. The issuer is its public key, as names need not be unique.
 type issuedSerial struct{ issuer, serial string }
-
-// pemBlocks returns the contents of the PEM blocks of one type.
-func pemBlocks(text []byte, kind string) (blocks [][]byte) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == kind {
-			blocks = append(blocks, block.Bytes)
-		}
-	}
-	return blocks
-}
 
 const pemCRL = "X509 CRL"
 

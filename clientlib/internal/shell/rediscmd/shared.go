@@ -23,6 +23,7 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/clientlib/internal/shell/filecmd"
+	"pegasus/netcore/pemfile"
 	"pegasus/netcore/textfile"
 )
 
@@ -141,12 +142,9 @@ func (k *sharedFlags) parseServer(address string) (*redisconn.Server, error) {
 	if s.TLS == nil {
 		return nil, cli.Usagef("--redis_authorities is for an address that begins with rediss://")
 	}
-	text, err := os.ReadFile(k.authorities)
-	if err != nil {
+	s.TLS.RootCAs = x509.NewCertPool()
+	if err := pemfile.AddAuthorities(s.TLS.RootCAs, k.authorities); err != nil {
 		return nil, cli.UsageError{Err: err}
-	}
-	if s.TLS.RootCAs = x509.NewCertPool(); !s.TLS.RootCAs.AppendCertsFromPEM(textfile.Text(text)) {
-		return nil, cli.Usagef("%s has no certificate in PEM", k.authorities)
 	}
 	return s, nil
 }
