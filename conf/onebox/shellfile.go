@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"pegasus/conf"
@@ -18,7 +19,7 @@ import (
 )
 
 // Each secured cluster gets a section in the shell's configuration, so that it is usable at once.
-// Wiping the cluster removes the section.
+// Stopping the cluster removes the section, which would hide a plain cluster from the shell.
 
 const shellHead = "# Clusters that pegasus-shell knows. conf/pegasus-shell.toml in the sources, or in /usr/share/doc/pegasus,\n# explains every key.\n"
 
@@ -88,13 +89,36 @@ func (c *Cluster) AddToShellConfig(path string) (name string, chosen bool, err e
 
 // RemoveFromShellConfig removes the cluster from a configuration file of the shell.
 func (c *Cluster) RemoveFromShellConfig(path string) error {
+	return removeSections(path, func(section string) bool { return section == c.shellPart() || section == c.shellAlias() })
+}
+
+// RemoveStaleShellConfig removes the secured local clusters that had the address of a plain meta
+// server from a configuration file of the shell. They ended without a stop, as in a reboot.
+func RemoveStaleShellConfig(path, meta string) error {
+	return removeSections(path, func(section string) bool {
+		return strings.Contains(section, strconv.Quote(meta)) && unedited.MatchString(section)
+	})
+}
+
+var (
+	anySection = regexp.MustCompile(`\n# Written by pegasus-onebox.*\n\[\[clusters\]\]\n(\w+ = .*\n)*`)
+	unedited   = regexp.MustCompile(`\]\nname = .*\nmetas = .*\ntls = "yes"\ntls_authorities = .*\nuser = "` + adminName + `"\npassword_file = .*\n$`)
+)
+
+// removeSections removes the selected ones of the sections that this package wrote.
+func removeSections(path string, selected func(section string) bool) error {
 	have, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	before, after, found := strings.Cut(strings.Replace(string(have), c.shellAlias(), "", 1), c.shellPart())
-	switch text := before + after; {
-	case err != nil || !found:
+	text := anySection.ReplaceAllStringFunc(string(have), func(section string) string {
+		if selected(section) {
+			return ""
+		}
+		return section
+	})
+	switch {
+	case err != nil || text == string(have):
 		return err
 	case strings.TrimSpace(text) == strings.TrimSpace(shellHead):
 		return os.Remove(path)

@@ -91,6 +91,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 		}
 		return err
 	}
+	noteShellConfig(out, onebox.RemoveStaleShellConfig(conf.ShellFile(), server.Meta))
 	printDev(out, &o, server, lifetime, time.Since(began))
 	return errors.Join(server.Wait(ctx), server.Stop())
 }

@@ -187,11 +187,20 @@ func (c *command) dispatch(ctx context.Context, name string, args []string) erro
 	case "status":
 		return cluster.Status(c.out)
 	case "stop":
-		return c.told(cluster.Stop(), "stopped; the data is kept in "+cluster.Dir)
+		if err := cluster.Stop(); err != nil {
+			return err
+		}
+		noteShellConfig(c.out, cluster.RemoveFromShellConfig(conf.ShellFile()))
+		return c.told(nil, "stopped; the data is kept in "+cluster.Dir)
 	case "kill":
 		return c.told(cluster.Kill(args[0]), "killed "+args[0])
 	case "restart":
-		return c.told(cluster.Restart(args[0]), args[0]+" is up")
+		err := cluster.Restart(args[0])
+		if path := conf.ShellFile(); err == nil && cluster.Secured() && path != "" { // it may follow a stop
+			_, _, err := cluster.AddToShellConfig(path)
+			noteShellConfig(c.out, err)
+		}
+		return c.told(err, args[0]+" is up")
 	}
 	if err := cluster.Stop(); err != nil {
 		return err
@@ -228,6 +237,7 @@ func (c *command) start(ctx context.Context) error {
 	}
 	defer cluster.Release()
 	if !cluster.Secured() {
+		noteShellConfig(c.out, onebox.RemoveStaleShellConfig(conf.ShellFile(), cluster.Metas()[0]))
 		c.next(cluster, "", "http")
 		return nil
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"pegasus/conf"
@@ -26,6 +27,13 @@ func (c *command) logIn() error {
 func (c *command) environment(cluster *onebox.Cluster) []string {
 	a := cluster.Access()
 	return []string{"PEGASUS_TLS_AUTHORITIES=" + a.Authorities, "PEGASUS_USER=" + a.User, "PEGASUS_PASSWORD_FILE=" + a.PasswordFile}
+}
+
+// noteShellConfig reports a failed change of the shell's configuration, which fails no command.
+func noteShellConfig(out io.Writer, err error) {
+	if err != nil {
+		fmt.Fprintf(out, "note: the configuration of the shell stays as it is: %v\n", err)
+	}
 }
 
 // configureShell adds a secured cluster to the shell's configuration, and returns the shell's command
