@@ -19,12 +19,14 @@ import (
 
 	"pegasus/clientlib/internal/hostdial"
 	"pegasus/clientlib/route"
+	"pegasus/netcore/resolver"
 )
 
 // Options tunes a client. The zero value of every field means its default.
 type Options struct {
 	// Metas are the addresses ("host:port") of the meta servers, at least one that works. A host may be a name, also one
-	// that stands for several servers, or an IPv6 address in brackets. Names are looked up again when no meta answers.
+	// that stands for several servers, or an IPv6 address in brackets. Names are looked up again when no meta answers,
+	// and keep their last addresses while lookups fail.
 	// An element may be a list separated by commas, such as the value of PEGASUS_METAS.
 	// The client learns the other members from these servers, and follows changes of the group.
 	Metas []string
@@ -75,6 +77,8 @@ type Options struct {
 	// Resolve replaces the look-up of servers' names, for tests. It returns addresses without port.
 	Resolve func(ctx context.Context, host string) ([]string, error)
 
+	names     *resolver.Resolver
+	prefetch  func(host string) // starts the lookup of a name that may be needed during an outage
 	dialer    *hostdial.Dialer
 	covered   bool // connections have TLS
 	certified bool // TLSFiles name a client certificate
@@ -133,10 +137,9 @@ func (o *Options) ensureDefaults() (err error) {
 	if o.MaxFrame <= 0 {
 		o.MaxFrame = frameLimit
 	}
+	o.names, o.prefetch = resolver.New(nil, nil), func(string) {}
 	if o.Resolve == nil {
-		o.Resolve = func(ctx context.Context, host string) ([]string, error) {
-			return net.DefaultResolver.LookupHost(ctx, host)
-		}
+		o.Resolve, o.prefetch = o.names.LookupHost, func(host string) { _ = o.names.Track(host) } // a dial reports the error
 	}
 	if err := o.chooseCredential(); err != nil {
 		return err
@@ -176,6 +179,10 @@ func Dial(o Options) (*Client, error) {
 	c.clerk = clerk{client: c, wake: make(chan struct{}, 1)}
 	c.metas.core.Rand = c.seed()
 	c.metas.give(o.Metas)
+	for _, meta := range o.Metas {
+		host, _, _ := net.SplitHostPort(meta) // checked above
+		o.prefetch(host)
+	}
 	c.wg.Add(1)
 	go func() {
 		defer c.wg.Done()
@@ -200,6 +207,7 @@ func (c *Client) Close() error {
 	for _, n := range nodes {
 		n.close()
 	}
+	c.opt.names.Close()
 	c.wg.Wait()
 	return nil
 }

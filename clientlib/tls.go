@@ -46,13 +46,13 @@ func TLSFromEnvironment() *TLSFiles {
 func (o *Options) chooseDialer() error {
 	files := o.TLSFiles
 	if o.Dial == nil {
-		var d net.Dialer
-		o.Dial = func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
+		o.Dial = o.names.Dial
 		if o.TLS == nil && files == nil {
 			files = TLSFromEnvironment()
 		}
 	}
 	o.dialer = &hostdial.Dialer{Dial: o.Dial, Resolve: o.Resolve}
+	o.dialer.Prefetch = o.prefetch
 	var configure func(host string) *tls.Config
 	switch {
 	case o.TLS != nil && files != nil:

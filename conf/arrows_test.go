@@ -29,7 +29,9 @@ var arrows = map[string][]string{
 
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
-	"netcore/tlsconn":                     {"netcore/internal/insecure", "netcore/clustertime/timesource"}, // clients have it too
+	"netcore/resolver":                    {}, // clients have it too
+	"netcore/testenv/simnet":              {"netcore/resolver"},
+	"netcore/tlsconn":                     {"netcore/resolver", "netcore/internal/insecure", "netcore/clustertime/timesource"}, // clients have it too
 	"netcore/health/problem":              {"netcore/health/problem", "netcore/proto", "netcore/clustertime"},
 	"netcore/health/statename":            {"netcore/proto"},
 	"netcore/clusterversion":              {"netcore/proto"},
@@ -155,7 +157,7 @@ var arrows = map[string][]string{
 	"shard/internal/redis/inspect":        {"engine/redis", "engine/redis/keystore", "shard/internal/limits/membudget", "shard/internal/observability/slowlog", "shard/internal/observability/loopstall"},
 	"shard/internal/redis/pubsub":         {"shard/internal/redis/databases", "shard/internal/redis/inspect", "engine/redis", "netcore/access", "netcore/proto", "shard/internal/limits/fairshare", "shard/internal/limits/membudget"},
 	"shard/internal/redis/tracking":       {"clientlib/route", "netcore/access", "netcore/proto", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes"},
-	"shard/internal/network/identity":     {"shard/internal/storage/datadir", "netcore/clusterversion", "netcore/proto"},
+	"shard/internal/network/identity":     {"netcore/resolver", "shard/internal/storage/datadir", "netcore/clusterversion", "netcore/proto"},
 	"shard/internal/observability/health": {"consensus/txn", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/readiness", "shard/internal/storage/recovery", "engine", "netcore/..."},
 	"shard/internal/limits/overload":      {"netcore/health/problem", "netcore/proto"},
 	"shard/internal/storage/encrypt":      {"shard/internal/storage/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
@@ -234,7 +236,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/daemon/...", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"netcore/largebuf", "netcore/txnwire", "clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
+	"clientlib":             {"netcore/resolver", "netcore/largebuf", "netcore/txnwire", "clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/format/bulkload", "engine/objstore", "engine/redis/redistest", "netcore/resp", "netcore/testenv"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
@@ -242,7 +244,7 @@ var arrows = map[string][]string{
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},
-	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
+	"engine/objstore":       {"netcore/resolver", "netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"engine/encryption":     {"netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/rediskey":    {"clientlib", "engine/redis/keystore"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant", "netcore/health/silence"},

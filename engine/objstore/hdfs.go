@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path"
 	"slices"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/colinmarc/hdfs/v2"
+
+	"pegasus/netcore/resolver"
 )
 
 // HDFS locates a Hadoop file system.
@@ -40,7 +41,7 @@ func openHDFS(s Settings, t *traffic) (Store, error) {
 	if len(s.HDFS.NameNodes) == 0 {
 		return nil, errors.New("no name node")
 	}
-	dial := dialWithIdleTimeout((&net.Dialer{Timeout: s.patience.idleTimeout}).DialContext, s.patience.idleTimeout)
+	dial := dialWithIdleTimeout(resolver.Process.DialContext, s.patience.idleTimeout)
 	o := hdfs.ClientOptions{Addresses: s.HDFS.NameNodes, User: s.HDFS.User, NamenodeDialFunc: dial, DatanodeDialFunc: dial}
 	if o.User == "" {
 		o.User = "pegasus"

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"pegasus/netcore/clustertime/timesource"
+	"pegasus/netcore/resolver"
 )
 
 // S3 holds the location and the credential settings of a bucket.
@@ -123,7 +124,7 @@ func (s S3) transport(secure bool, patience time.Duration) (*http.Transport, err
 		return nil, err
 	}
 	t.ResponseHeaderTimeout = patience
-	t.DialContext = dialWithIdleTimeout(t.DialContext, patience)
+	t.DialContext = dialWithIdleTimeout(resolver.Process.DialContext, patience)
 	if s.CAFile == "" || !secure {
 		return t, nil
 	}
@@ -156,6 +157,8 @@ type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 // dialWithIdleTimeout adds the idle timeout to the connections of dial.
 func dialWithIdleTimeout(dial dialer, patience time.Duration) dialer {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, min(patience, 30*time.Second))
+		defer cancel()
 		c, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err

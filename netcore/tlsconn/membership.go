@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"pegasus/netcore/resolver"
 )
 
 // A certificate from a trusted authority does not make its holder a server: users and unrelated
@@ -215,8 +216,7 @@ func (v *Server) probe(ctx context.Context, c *x509.Certificate, address string,
 }
 
 func (v *Server) certificateAt(ctx context.Context, address string) (*x509.Certificate, error) {
-	var d net.Dialer
-	raw, err := d.DialContext(ctx, "tcp", address)
+	raw, err := resolver.Process.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"pegasus/netcore/clustertime/timesource"
+	"pegasus/netcore/resolver"
 )
 
 // The values of security.tls.
@@ -166,8 +167,7 @@ const logRepeatInterval = time.Hour
 // to a plain connection if the peer has no TLS or cannot be verified: all servers must allow TLS
 // before any requires it.
 func (v *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", address)
+	conn, err := resolver.Process.Dial(ctx, address)
 	if v == nil || err != nil {
 		return conn, err
 	}
@@ -178,7 +178,7 @@ func (v *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
 	defer cancel()
 	covered, err := AsAnyOf(expectedHosts(ctx, address), func(host string) (_ *Conn, err error) {
 		if conn == nil {
-			if conn, err = d.DialContext(shaking, "tcp", address); err != nil {
+			if conn, err = resolver.Process.Dial(shaking, address); err != nil {
 				return nil, err
 			}
 		}
@@ -197,7 +197,7 @@ func (v *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if v.shouldLog(address) {
 		v.settings.Log("connecting to another server without TLS, which only works until it is required", address, err)
 	}
-	return d.DialContext(ctx, "tcp", address)
+	return resolver.Process.Dial(ctx, address)
 }
 
 func (v *Server) watchRevocation(c *tls.Conn) revocationWatch {

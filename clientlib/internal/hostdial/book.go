@@ -14,6 +14,9 @@ const maxEntries = 10_000
 
 // book holds the two forms of the addresses of named servers.
 type book struct {
+	// Prefetch, if set, is called with the name of each new server. It must not block.
+	Prefetch func(host string)
+
 	mu    sync.Mutex
 	ips   map[proto.HostPort]proto.RPCAddress // by advertised address
 	hosts map[string]proto.HostPort           // an advertised address of each host, for its other ports
@@ -92,6 +95,9 @@ func (b *book) add(ip proto.RPCAddress, name proto.HostPort) (moved bool) {
 			delete(b.owners, old)
 		}
 		b.ips[name], b.hosts[name.Host], moved = ip, name, old.IsValid()
+		if b.Prefetch != nil {
+			b.Prefetch(name.Host)
+		}
 	}
 	c := b.owners[ip]
 	b.owners[ip] = claim{name, b.responses, c.shared || c.response == b.responses && c.name != name}
