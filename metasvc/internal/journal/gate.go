@@ -56,6 +56,8 @@ var (
 	errShut    = errors.New("this member has an empty data directory and is yet to join the group")
 	errStalled = errors.New("the disk of this member is stalled")
 	errElector = errors.New("this member has lost its data and takes no part in elections until it has caught up")
+
+	errOwnRequest = errors.New("the address of another member leads to the sender itself")
 )
 
 func newGate(t *transport, m gated) *gate {
@@ -118,7 +120,7 @@ func (g *gate) answers(rpc raft.RPC) bool {
 		if c.PrevLogTerm == probeMark {
 			rpc.Respond(g.member.answerProbe(len(*senderField(c)) > 0))
 		} else {
-			rpc.Respond(reply(g.member.view()))
+			rpc.Respond(reply(g.campaign.self, g.member.view()))
 		}
 		return true
 	}
@@ -143,6 +145,9 @@ func (g *gate) refuses(command any) error {
 	}
 	if g.withdrawn.Load() {
 		return errStalled
+	}
+	if senderField(command) != nil && string(command.(raft.WithRPCHeader).GetRPCHeader().ID) == g.campaign.self {
+		return errOwnRequest // a leader would step down for its own heartbeat
 	}
 	least := g.term.Load()
 	switch c := command.(type) {
@@ -229,13 +234,13 @@ func (g *gate) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.R
 // releases also answer it, with their term and last log index, and otherwise ignore it. The rest of
 // the answer travels in the field for the sender's address, which Raft does not read.
 
-func reply(v view) (*raft.AppendEntriesResponse, error) {
+func reply(self string, v view) (*raft.AppendEntriesResponse, error) {
 	text, err := json.Marshal(v.about)
 	if err != nil {
 		return nil, err
 	}
 	return &raft.AppendEntriesResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: text}, Term: v.Term, LastLog: v.Last,
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: text}, Term: v.Term, LastLog: v.Last,
 	}, nil
 }
 

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -73,19 +74,19 @@ func (t *transport) Close() error {
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if q.Term != 0 && (len(q.Entries) > 0 || q.PrevLogEntry != 0) { // unlike a heartbeat or a query, it may wait for the disk
-		return t.pool(to).retry(func() error { return t.NetworkTransport.AppendEntries(id, to, q, r) })
+		return t.verify(id, to, r, t.pool(to).retry(func() error { return t.NetworkTransport.AppendEntries(id, to, q, r) }))
 	}
-	return hedge(t, t.NetworkTransport, (*raft.NetworkTransport).AppendEntries, id, to, *q, r)
+	return t.verify(id, to, r, hedge(t, t.NetworkTransport, (*raft.NetworkTransport).AppendEntries, id, to, *q, r))
 }
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	return hedge(t, t.NetworkTransport, (*raft.NetworkTransport).RequestVote, id, to, *q, r)
+	return t.verify(id, to, r, hedge(t, t.NetworkTransport, (*raft.NetworkTransport).RequestVote, id, to, *q, r))
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	return hedge(t, t.NetworkTransport, (*raft.NetworkTransport).RequestPreVote, id, to, *q, r)
+	return t.verify(id, to, r, hedge(t, t.NetworkTransport, (*raft.NetworkTransport).RequestPreVote, id, to, *q, r))
 }
 
 // TimeoutNow implements raft.Transport. It is not hedged, because each one starts an election.
@@ -113,7 +114,17 @@ func (t *transport) probe(m Member, full bool, q *raft.AppendEntriesRequest, r *
 // InstallSnapshot implements raft.Transport. A long transfer must not be dropped with the pool.
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest,
 	r *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.fresh.InstallSnapshot(id, to, q, r, data)
+	return t.verify(id, to, r, t.fresh.InstallSnapshot(id, to, q, r, data))
+}
+
+// verify refuses the answer of another member, which Raft would count twice: the last known address
+// of a name may have a new owner. Dropping the connections leads to a new lookup.
+func (t *transport) verify(id raft.ServerID, to raft.ServerAddress, r raft.WithRPCHeader, err error) error {
+	if from := r.GetRPCHeader().ID; err == nil && len(from) > 0 && string(from) != string(id) {
+		t.pool(to).drop()
+		return fmt.Errorf("%s leads to the member %s instead of %s", to, from, id)
+	}
+	return err
 }
 
 // hedge sends a request on a pooled connection, and again on a new one if the answer is overdue.
