@@ -26,7 +26,8 @@ type attempt struct {
 }
 
 // Dial connects to the first address of a host that answers, which later dials then try first. It
-// also tries the addresses that a slow lookup finds meanwhile.
+// also tries the addresses that a slow lookup finds meanwhile. The error is that of the best
+// address: a refusal at another one does not show that the server's process is gone.
 func (r *Resolver) Dial(ctx context.Context, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {
@@ -37,7 +38,7 @@ func (r *Resolver) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	results, pending := make(chan attempt), 0
+	results, pending, best := make(chan attempt), 0, addresses[0]
 	defer func() {
 		for cancel(); pending > 0; pending-- {
 			if late := <-results; late.err == nil {
@@ -62,14 +63,19 @@ func (r *Resolver) Dial(ctx context.Context, address string) (net.Conn, error) {
 				r.prefer(host, a.ip)
 				return a.conn, nil
 			}
-			err = cmp.Or(err, a.err)
+			if a.ip == best {
+				err = a.err
+			}
 		case <-time.After(headStart):
 		}
 	}
 }
 
-// DialContext is Dial for an http.Transport.
-func (r *Resolver) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
+// DialContext is Dial with the signature of net.Dialer.
+func (r *Resolver) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if network != "tcp" {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
 	return r.Dial(ctx, address)
 }
 

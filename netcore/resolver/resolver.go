@@ -1,14 +1,16 @@
 // Package resolver looks up and dials host names, so that no name server is a single point of
 // failure.
 //
-// Every use of a name starts a lookup, or joins the one that is running. If the name has been
-// looked up before, the caller waits only briefly, and then gets the last good addresses. A lookup
-// outlives its callers, and is repeated in the background. Any failure keeps the addresses, also
-// "no such host": a name server may have lost its zone, and peers verify each other anyway.
+// Lookups run in the background, outlive their callers, and are repeated periodically. The use of
+// a name brings the next one forward, so that a new address is found at once. Only a caller with
+// a new name waits for the answer; others wait briefly, and then get the last good addresses.
+// Those may have a new owner, so a caller verifies whom it has reached.
 package resolver
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -26,6 +28,11 @@ const (
 	lookupTimeout = 15 * time.Second
 	// refreshPeriod grows with more than 30 names, to one background lookup per second.
 	refreshPeriod = 30 * time.Second
+	// minPeriod is the least time between two lookups of a name.
+	minPeriod = time.Second
+	// keepDeleted is how long addresses outlast "no such host", which a name server also answers
+	// when it has lost its zone. Other failures keep them without a limit.
+	keepDeleted = 15 * time.Minute
 
 	maxNames   = 4096
 	maxLookups = 64
@@ -55,7 +62,8 @@ type entry struct {
 	addresses   []netip.Addr  // the last good ones, best first; replaced, never modified
 	err         error         // of the last lookup
 	running     chan struct{} // closed when the running lookup ends; nil if there is none
-	began, used time.Time
+	began, used time.Time     // the start of the last lookup, and the last use
+	deleted     time.Time     // the first "no such host" since the last good answer
 	refresh     *time.Timer
 }
 
@@ -114,7 +122,7 @@ func (r *Resolver) LookupHost(ctx context.Context, host string) (list []string, 
 	return list, err
 }
 
-// Poll starts a lookup, and returns the last good addresses without waiting for it.
+// Poll is Lookup without waiting. It returns nil while no address is known.
 func (r *Resolver) Poll(host string) []netip.Addr {
 	_, now := r.use(host, true)
 	return now.addresses
@@ -137,8 +145,8 @@ func (r *Resolver) Track(hosts ...string) (err error) {
 	return nil
 }
 
-// use returns the entry of a host and a copy of it. It starts a lookup if fresh is set, or if the
-// entry is new or failing.
+// use returns the entry of a host and a copy of it. It starts a lookup, at most once in
+// minPeriod, if fresh is set or if the entry is new or failing.
 func (r *Resolver) use(host string, fresh bool) (*entry, entry) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		e := entry{addresses: []netip.Addr{ip.Unmap()}}
@@ -151,7 +159,7 @@ func (r *Resolver) use(host string, fresh bool) (*entry, entry) {
 		e, fresh = r.add(host), true
 	}
 	e.used = time.Now()
-	if fresh || e.err != nil {
+	if (fresh || e.err != nil) && e.used.Sub(e.began) >= minPeriod {
 		r.start(host, e)
 	}
 	return e, *e
@@ -187,15 +195,30 @@ func (r *Resolver) start(host string, e *entry) {
 		found, err := r.query(host)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if e.err = err; err == nil {
-			e.addresses = ordered(found, e.addresses)
-		}
+		e.record(found, err)
 		close(e.running)
 		e.running = nil
 		if r.life.Err() == nil {
 			e.refresh.Reset(max(refreshPeriod, time.Duration(len(r.names))*time.Second))
 		}
 	})
+}
+
+func (e *entry) record(found []netip.Addr, err error) {
+	e.err = err
+	if err == nil {
+		e.addresses, e.deleted = ordered(found, e.addresses), time.Time{}
+	} else if notFound(err) {
+		e.deleted = cmp.Or(e.deleted, time.Now())
+		if time.Since(e.deleted) >= keepDeleted {
+			e.addresses = nil
+		}
+	}
+}
+
+func notFound(err error) bool {
+	var dns *net.DNSError
+	return errors.As(err, &dns) && dns.IsNotFound
 }
 
 func (r *Resolver) query(host string) ([]netip.Addr, error) {

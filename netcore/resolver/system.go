@@ -38,10 +38,15 @@ func lookupSystem(ctx context.Context, host string) ([]netip.Addr, error) {
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	cancel()
 	hedging.Wait()
-	if err != nil && hedged == nil {
-		return nil, err
-	} else if err != nil {
+	switch {
+	case err == nil:
+	case hedged != nil:
 		found = hedged
+	case notFound(err):
+		lastGood.set(host, nil)
+		return nil, err
+	default:
+		return nil, err
 	}
 	for i := range found {
 		found[i] = found[i].Unmap()
