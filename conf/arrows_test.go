@@ -245,14 +245,14 @@ var arrows = map[string][]string{
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},
 	"engine/objstore":       {"netcore/resolver", "netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
-	"engine/encryption":     {"netcore/login/kerberos/krb5conf", "netcore/disk"},
+	"engine/encryption":     {"netcore/resolver", "netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/rediskey":    {"clientlib", "engine/redis/keystore"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant", "netcore/health/silence"},
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
 	"clientlib/internal/wholekey":   {"clientlib", "engine", "engine/extsort", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
-	"clientlib/internal/redisconn":  {"clientlib", "clientlib/internal/waits", "clientlib/internal/wholekey", "netcore/resp"},
+	"clientlib/internal/redisconn":  {"netcore/resolver", "clientlib", "clientlib/internal/waits", "clientlib/internal/wholekey", "netcore/resp"},
 	"clientlib/internal/waits":      {},
 	"clientlib/internal/toredis":    {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/redischeck": {"clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine", "engine/redis", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
@@ -262,7 +262,7 @@ var arrows = map[string][]string{
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":                 {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
-	"clientlib/internal/shell":          {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/units", "netcore/disk/atomicfile"},
+	"clientlib/internal/shell":          {"netcore/resolver", "clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/units", "netcore/disk/atomicfile"},
 	"clientlib/internal/redisrecords":   {"clientlib", "clientlib/internal/wholekey", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/shell/filecmd":  {"engine/redis/keystore", "clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/datacmd":  {"netcore/units", "engine/redis/keystore", "clientlib/...", "netcore/proto", "netcore/resp", "netcore/invariant", "netcore/textfile", "netcore/disk/atomicfile"},
@@ -284,6 +284,7 @@ var arrows = map[string][]string{
 	"conf/testcluster":      {"netcore/holdpoint", "netcore/timelimit", "conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/testenv/heldport", "netcore/disk/atomicfile"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
+	"conf/package/hostcheck":  {"conf/internal/machine", "netcore/resolver"},
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
 
 	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/heldport"},

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 )
@@ -43,6 +43,8 @@ func (h *hosts) resolve(_ context.Context, name string) ([]netip.Addr, error) {
 func TestNames(t *testing.T) {
 	t.Parallel()
 	h := &hosts{known: map[string]string{}}
+	names := resolver.New(h.resolve, nil)
+	defer names.Close()
 	g := &group{t: t, failed: make(chan error, 3), servers: make([]*Server, 3)}
 	var listen []string
 	for i := range 3 {
@@ -53,7 +55,7 @@ func TestNames(t *testing.T) {
 	}
 	for i := range g.servers {
 		g.tweak = []func(*server.Options){func(o *server.Options) {
-			o.Listen, o.Resolve, o.ResolveEvery = listen[i], h.resolve, 20*time.Millisecond
+			o.Listen, o.Resolver = listen[i], names
 		}}
 		g.start(i)
 		defer g.stop(i)

@@ -99,7 +99,7 @@ func (s *metaServer) Describe(done func(*proto.NodeHello)) {
 		}
 		done(&proto.NodeHello{
 			Loads: true, Sparse: true,
-			Node: n.id, Address: n.advertised, IP: n.address, Shards: int32(len(n.shards)), ShardPort: int32(n.opts.ShardPort),
+			Node: n.id, Address: n.advertised, IP: n.shards[0].replies.Address, Shards: int32(len(n.shards)), ShardPort: int32(n.opts.ShardPort),
 			Incarnation: n.incarnation, Replicas: slices.Concat(reports...), Transfer: n.transferAddress, Zone: n.opts.Zone,
 			Apps: tables[0].Apps(), Version: Version, Tables: slices.Collect(maps.Keys(held[0])),
 		})

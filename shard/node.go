@@ -21,6 +21,7 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/health/certhealth"
 	"pegasus/netcore/health/clockhealth"
+	"pegasus/netcore/health/namehealth"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
@@ -60,7 +61,7 @@ type Node struct {
 	logger      *zap.Logger
 	id          proto.NodeID
 	incarnation int64
-	address     proto.RPCAddress // advertised, as Apache clients need it
+	address     proto.RPCAddress // advertised at the start; Shard.replies has the current one
 	advertised  proto.HostPort
 	server      []byte // advertised host:port, as replies carry it
 	started     time.Time
@@ -122,6 +123,7 @@ type Node struct {
 	readiness health.Readiness
 	checks    portcheck.Checker
 	files     health.Files
+	lookups   namehealth.Reporter
 	complete  atomic.Bool // all loops exist; until then sessions wait, as their requests may be for any shard
 
 	activity fairshare.Activity
@@ -440,6 +442,7 @@ func (*startShard) deliver(sh *Shard) {
 		sh.node.link.Start()
 		sh.node.readiness.Start(sh.loop, sh.node.collector.Export)
 		sh.node.sentinel.Start(sh.loop)
+		sh.node.watchNames()
 	}
 }
 

@@ -123,12 +123,12 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	}
 	switch {
 	case req.Reject != proto.ErrOK:
-		s.SetOut(proto.AppendErrorReply(s.Out(), req, req.Reject, sh.node.address))
+		s.SetOut(proto.AppendErrorReply(s.Out(), req, req.Reject, sh.replies.Address))
 		st.InFlight--
 	case req.Target != nil:
 		sh.forwardDetour(st, d, req)
 	case req.Code == proto.CodeUnknown:
-		s.SetOut(proto.AppendErrorReply(s.Out(), req, proto.ErrHandlerNotFound, sh.node.address))
+		s.SetOut(proto.AppendErrorReply(s.Out(), req, proto.ErrHandlerNotFound, sh.replies.Address))
 		st.InFlight--
 	case req.GPID.App <= 0, req.Code == proto.CodeNegotiation:
 		sh.serveByName(d, req)

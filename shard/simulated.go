@@ -8,9 +8,9 @@ import (
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
-	"pegasus/shard/internal/network/identity"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -27,11 +27,11 @@ func (o *Options) connect(ctx context.Context, address string) (net.Conn, error)
 	return o.TLS.Dial(ctx, address)
 }
 
-func (o *Options) resolver() identity.Resolver {
+func (o *Options) resolver() *resolver.Resolver {
 	if o.simulated() {
-		return o.Network
+		return o.Network.Resolver()
 	}
-	return net.DefaultResolver
+	return resolver.Process
 }
 
 func (o *Options) checkPortsFree(addresses []string) error {

@@ -29,5 +29,5 @@ func Kerberos(principal, keytabFile string) (func(*http.Request) (*http.Response
 	}
 	krb5conf.PreferKeytab(settings, keys, principal[:at])
 	who := client.NewWithKeytab(principal[:at], principal[at+1:], keys, settings, client.DisablePAFXFAST(true))
-	return spnego.NewClient(who, nil, "").Do, nil
+	return spnego.NewClient(who, newKMSClient(), "").Do, nil
 }

@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"pegasus/netcore/resolver"
 )
 
 // KMS is a key management server with the API of Hadoop and Ranger. It holds a key for the cluster
@@ -34,6 +36,12 @@ type wrappedByKMS struct {
 
 // kmsTimeout is the timeout per address. It can delay the start of a server.
 const kmsTimeout = 10 * time.Second
+
+func newKMSClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: resolver.Process.DialContext, DisableKeepAlives: true,
+	}}
+}
 
 type material struct {
 	Material string `json:"material"`
@@ -127,7 +135,7 @@ func (k *KMS) requestOne(method, address string, body []byte, answer any) error 
 	r.Header.Set("Content-Type", "application/json")
 	do := k.Do
 	if do == nil {
-		do = http.DefaultClient.Do
+		do = newKMSClient().Do
 	}
 	res, err := do(r)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"pegasus/netcore/resolver"
 )
 
 var errIPv4Only = errors.New("the listener would lack IPv6")
@@ -14,6 +16,10 @@ var errIPv4Only = errors.New("the listener would lack IPv6")
 // listenTCP is config.Listen, but an address for every interface always includes IPv6 if the kernel
 // has it. Package net chooses IPv4 alone on a machine without 127.0.0.1, even for "[::]".
 func listenTCP(config net.ListenConfig, addr string) (net.Listener, error) {
+	addr, err := resolver.Process.ListenAddress(addr)
+	if err != nil {
+		return nil, err
+	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
 		return config.Listen(context.Background(), "tcp", addr)

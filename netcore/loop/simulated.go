@@ -5,10 +5,11 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/netip"
 	"sync"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"pegasus/netcore/resolver"
 )
 
 // With Config.Network, a goroutine takes the place of the event library, and waits only in ways
@@ -21,8 +22,8 @@ type Network interface {
 	// Listen lets several listeners share an address.
 	Listen(address string) (net.Listener, error)
 	Dial(ctx context.Context, address string) (net.Conn, error)
-	LookupHost(ctx context.Context, host string) ([]string, error)
-	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+	// Resolver is the one that Dial uses.
+	Resolver() *resolver.Resolver
 	// Compute blocks for the time that a turn takes, and while the process is paused.
 	Compute()
 }

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"pegasus/netcore/resolver"
 )
 
 // errBound stops net.ListenConfig before it listens.
@@ -17,6 +19,10 @@ var errBound = errors.New("the address can be bound")
 // tryBind fails where net.Listen would, but never listens. A listener, however short-lived, would
 // accept the clients that wait for the server, and its close would reset them with requests sent.
 func tryBind(addr string) error {
+	addr, err := resolver.Process.ListenAddress(addr)
+	if err != nil {
+		return err
+	}
 	at, err := net.ResolveTCPAddr("tcp", addr)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/waits"
 	"pegasus/clientlib/internal/wholekey"
+	"pegasus/netcore/resolver"
 	"pegasus/netcore/resp"
 )
 
@@ -73,17 +74,31 @@ type Conn struct {
 	beginWait func() (end func())
 }
 
+func (s *Server) connect(ctx context.Context) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	raw, err := resolver.Process.DialContext(ctx, s.Network, s.Address)
+	if err != nil || s.TLS == nil {
+		return raw, err
+	}
+	config := s.TLS.Clone()
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(s.Address) // a socket's path has none
+	}
+	conn := tls.Client(raw, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = raw.Close() // err has the cause
+		return nil, err
+	}
+	return conn, nil
+}
+
 // Dial connects. The connection is closed when ctx ends.
 func (s *Server) Dial(ctx context.Context) (*Conn, error) {
-	plain := &net.Dialer{Timeout: dialTimeout}
-	dial := plain.DialContext
-	if s.TLS != nil {
-		dial = (&tls.Dialer{NetDialer: plain, Config: s.TLS}).DialContext
-	}
 	silence := "Redis at " + s.Address + " has not answered yet"
 	beginWait := func() func() { return waits.Begin(ctx, silence) }
 	endWait := beginWait()
-	raw, err := dial(ctx, s.Network, s.Address)
+	raw, err := s.connect(ctx)
 	endWait()
 	if err != nil {
 		return nil, err

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"pegasus/netcore/resolver"
 )
 
 const (
@@ -77,7 +79,8 @@ func hosts(address string) string {
 
 // port tries to listen on a port. This also fails if the server is already running.
 func (r *report) port(p Port) {
-	l, err := net.Listen("tcp", p.Address)
+	address, _ := resolver.Process.ListenAddress(p.Address) // the caller has looked the name up
+	l, err := net.Listen("tcp", address)
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
 		_, port, _ := net.SplitHostPort(p.Address)
@@ -103,9 +106,10 @@ func (r *report) metas(ctx context.Context, s Server) (remote bool) {
 			a := answer{self: address == s.Advertise.Address}
 			a.ip, a.err = lookUp(ctx, address)
 			if a.err == nil && !a.self {
-				d := net.Dialer{Timeout: dialTimeout}
+				ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+				defer cancel()
 				var conn net.Conn
-				if conn, a.err = d.DialContext(ctx, "tcp", address); a.err == nil {
+				if conn, a.err = resolver.Process.Dial(ctx, address); a.err == nil {
 					conn.Close()
 				}
 			}
@@ -142,11 +146,11 @@ func lookUp(ctx context.Context, address string) (netip.Addr, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil || len(ips) == 0 {
+	ips, err := resolver.Process.Lookup(ctx, host)
+	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%s has no address here: correct the name, or add it to DNS or /etc/hosts", host)
 	}
-	return ips[max(0, slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }))].Unmap(), nil
+	return resolver.Own(ips), nil
 }
 
 func ownAddresses() (own []netip.Addr, err error) {

@@ -18,6 +18,7 @@ import (
 	"pegasus/metasvc/core/acl"
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 )
 
 // RangerOptions say where the policies of Apache Ranger are.
@@ -144,7 +145,7 @@ func (r *rangerPoller) read() (*access.Ranger, error) {
 }
 
 // rangerClient keeps no connection open between polls.
-var rangerClient = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
+var rangerClient = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, DialContext: resolver.Process.DialContext}}
 
 func (o *RangerOptions) fetch(ctx context.Context) ([]byte, error) {
 	var from io.ReadCloser

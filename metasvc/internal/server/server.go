@@ -1,12 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,6 +21,7 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/health/certhealth"
+	"pegasus/netcore/health/namehealth"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/invariant"
@@ -32,6 +33,7 @@ import (
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 	"pegasus/netcore/tlsconn"
 )
 
@@ -86,10 +88,8 @@ type Options struct {
 	// OnFatal is called once when the server cannot go on: its loop ended or the journal cannot be read.
 	OnFatal func(error)
 
-	// Resolve finds the addresses of a host, and resolveEvery is how often it is asked. Tests
-	// have names of their own.
-	Resolve      func(ctx context.Context, host string) ([]netip.Addr, error)
-	ResolveEvery time.Duration
+	// Resolver finds the addresses that clients get; nil = that of the process. Tests have their own.
+	Resolver *resolver.Resolver
 	// Network replaces the sockets of the operating system in a simulation.
 	Network loop.Network
 }
@@ -137,12 +137,9 @@ type Server struct {
 	Logins   *lane.Lane        // where passwords of HTTP are checked
 	Replays  replaycache.Cache // this server's part of the cluster's Kerberos replay cache
 
-	Running   context.Context // until Stop
-	end       context.CancelFunc
-	resolver  *lane.Lane
-	addresses map[proto.HostPort]proto.RPCAddress // what names of metas stand for
-	lookingUp map[proto.HostPort]bool
-	unknown   map[proto.HostPort]bool // names whose last lookup failed
+	Running context.Context // until Stop
+	end     context.CancelFunc
+	lookups namehealth.Reporter
 
 	// Unconfirmed wait until it is certain that this meta leads, in the term that the journal told
 	// last.
@@ -187,12 +184,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	if opt.Logger == nil {
 		opt.Logger = zap.NewNop()
 	}
-	if opt.Resolve == nil {
-		opt.Resolve = systemResolve
-	}
-	if opt.ResolveEvery == 0 {
-		opt.ResolveEvery = lookUpPeriod
-	}
+	opt.Resolver = cmp.Or(opt.Resolver, resolver.Process)
 	if opt.Door == nil {
 		if opt.Door, err = login.NewAuthenticator(login.Settings{}); err != nil {
 			return nil, err
@@ -200,8 +192,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	}
 	s := &Server{
 		Options: opt, Log: opt.Logger, opened: make(chan struct{}), calls: make(map[uint64]Call), openings: make(map[routingCacheKey]*routingCacheEntry), Started: time.Now(),
-		addresses: make(map[proto.HostPort]proto.RPCAddress), lookingUp: make(map[proto.HostPort]bool),
-		unknown: make(map[proto.HostPort]bool), reach: reach{heard: make(map[proto.NodeID]contact)}, Clock: clustertime.New(),
+		reach: reach{heard: make(map[proto.NodeID]contact)}, Clock: clustertime.New(),
 	}
 	s.Problems.Clock = s.Clock
 	opt.TimeSource.Use(s.Clock.Now)
@@ -244,7 +235,6 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	s.Places = lane.New("places", 1, placesQueue)
 	s.Surveys = lane.New("surveys", 1, surveyQueue)
 	s.Logins = lane.New("logins", loginWorkers, loginQueue)
-	s.resolver = lane.New("names", lookUpWorkers, lookUpQueue)
 	s.confirms = lane.New("confirm", 1, 1)
 	s.Forwards = forwards{s: s, dialer: peer.NewDialerBy(forwardDialers, 1, opt.Dialer()), Sent: make(map[int32]*forwarded)}
 	s.Running, s.end = context.WithCancel(context.Background())
@@ -264,7 +254,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 		return nil, errors.Join(fmt.Errorf("metasvc: %w", err), s.stopLanes())
 	}
 	close(s.opened)
-	s.OnLoop(s.lookUpNames)
+	s.OnLoop(func() { s.watchNames(firstLookUpPause) })
 	j, err := journal.Open(journal.Config{
 		Dir: opt.DataDir, Self: opt.Advertise, Members: members, Listener: opt.RaftListen, Dial: opt.Dialer(), Election: opt.Election,
 		Join: opt.Join, Logger: opt.Logger, Fatal: s.fatal, Redialed: s.Forwards.redial, SnapshotEvery: opt.SnapshotEvery,
@@ -310,7 +300,6 @@ func (s *Server) stopLanes() error {
 	s.monitor.Wait()
 	s.errands.close()
 	s.Forwards.dialer.Close() // again, if the loop ran
-	s.resolver.Close()
 	s.confirms.Close()
 	s.Pages.Close()
 	s.Places.Close()
@@ -457,9 +446,7 @@ func (s *Server) Lead(st journal.Status) {
 		l.Role = core.Electing
 	}
 	s.OnLoop(func() {
-		if l.IP = s.addressOf(l.Address); !l.IP.IsValid() {
-			s.lookUp(st.LeaderID)
-		}
+		l.IP = s.addressOf(l.Address)
 		s.leaderChanges(&l)
 		s.Leader, s.Term = l, st.Term
 		s.errands.lead(l.Role == core.Leading)

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"pegasus/netcore/resolver"
 )
 
 // Options describe the network without faults.
@@ -36,6 +38,7 @@ type Network struct {
 	listeners map[netip.AddrPort][]*listener
 	links     map[[2]netip.Addr]*link
 	off       map[netip.Addr]bool // hosts that answer nothing
+	silent    map[netip.Addr]int  // hosts that get no answer from the name servers
 	lastPort  uint16
 }
 
@@ -51,6 +54,7 @@ func New(seed uint64, o Options) *Network {
 	return &Network{
 		Options: o, rand: rand.New(rand.NewPCG(seed, 0)), names: map[string]netip.Addr{},
 		listeners: map[netip.AddrPort][]*listener{}, links: map[[2]netip.Addr]*link{}, off: map[netip.Addr]bool{},
+		silent: map[netip.Addr]int{},
 	}
 }
 
@@ -59,6 +63,17 @@ func (n *Network) AddName(name string, host netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.names[name] = host
+}
+
+// SilenceNames leaves the lookups of a host unanswered until the returned function is called.
+func (n *Network) SilenceNames(host netip.Addr) (heal func()) {
+	change := func(by int) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.silent[host] += by
+	}
+	change(1)
+	return func() { change(-1) }
 }
 
 func (n *Network) link(from, to netip.Addr) *link {
@@ -132,6 +147,7 @@ func (n *Network) resolvePort(address string) (netip.AddrPort, error) {
 type Process struct {
 	net       *Network
 	host      netip.Addr
+	resolver  *resolver.Resolver
 	dead      bool
 	pauses    int
 	resumed   *sync.Cond
@@ -144,7 +160,9 @@ func (n *Network) Start(host netip.Addr) *Process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.off, host)
-	return &Process{net: n, host: host, resumed: sync.NewCond(&n.mu)}
+	p := &Process{net: n, host: host, resumed: sync.NewCond(&n.mu)}
+	p.resolver = resolver.New(p.lookup, p.dial)
+	return p
 }
 
 // Pause blocks the loops and the socket calls of the process until the returned function is called.
@@ -168,6 +186,7 @@ func (p *Process) awaitResume() {
 // Kill closes the sockets of the process. With powerOff, its peers are not notified, and its host
 // is silent until the next Start. The goroutines of the process go on, but reach nobody.
 func (p *Process) Kill(powerOff bool) {
+	defer p.resolver.Close()
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
 	p.dead, p.net.off[p.host] = true, powerOff
@@ -195,24 +214,32 @@ func (p *Process) Compute() {
 	p.net.mu.Unlock()
 }
 
-// LookupNetIP implements loop.Network.
-func (p *Process) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
-	p.net.mu.Lock()
-	defer p.net.mu.Unlock()
-	ip, err := p.net.resolve(host)
-	if err != nil {
-		return nil, err
-	}
-	return []netip.Addr{ip}, nil
+// Resolver implements loop.Network. It is the shipped resolver, on the simulated name servers.
+func (p *Process) Resolver() *resolver.Resolver { return p.resolver }
+
+// LookupHost is for the options of a client.
+func (p *Process) LookupHost(ctx context.Context, host string) ([]string, error) {
+	return p.resolver.LookupHost(ctx, host)
 }
 
-// LookupHost implements loop.Network.
-func (p *Process) LookupHost(ctx context.Context, host string) ([]string, error) {
-	ips, err := p.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, err
+// queryRetry is how often a lookup asks silent name servers.
+const queryRetry = time.Second
+
+func (p *Process) lookup(ctx context.Context, host string) ([]netip.Addr, error) {
+	for {
+		p.net.mu.Lock()
+		ip, err := p.net.resolve(host)
+		silent := p.net.silent[p.host] > 0
+		p.net.mu.Unlock()
+		if !silent {
+			return []netip.Addr{ip}, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, &net.DNSError{Err: "i/o timeout", Name: host, IsTimeout: true}
+		case <-time.After(queryRetry):
+		}
 	}
-	return []string{ips[0].String()}, nil
 }
 
 // synRetry is how often a dial tries a silent host.
@@ -220,6 +247,10 @@ const synRetry = time.Second
 
 // Dial implements loop.Network. The connection is a *Conn.
 func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return p.resolver.Dial(ctx, address)
+}
+
+func (p *Process) dial(ctx context.Context, address string) (net.Conn, error) {
 	p.net.mu.Lock()
 	to, err := p.net.resolvePort(address)
 	pause := p.net.trip(p.net.link(p.host, to.Addr())) + p.net.trip(p.net.link(to.Addr(), p.host))

@@ -106,10 +106,7 @@ func (s *Server) startMeta(logins *login.Authenticator, clock *timesource.Source
 			StaleDelay: 10 * time.Minute, DeletionDelay: time.Hour, BalancePeriod: 10 * time.Second,
 		},
 		Listen: s.Address(), Advertise: s.Address(), DataDir: filepath.Join(s.dir, "data"), Logger: logger, TimeSource: clock, OnFatal: s.fatal(),
-		Door: logins, RaftListen: logins.Listen(raft, transfer.Refusal), Network: s.process,
-		Resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
-			return s.cluster.clients.LookupNetIP(ctx, "ip", host)
-		},
+		Door: logins, RaftListen: logins.Listen(raft, transfer.Refusal), Network: s.process, Resolver: s.process.Resolver(),
 	}
 	o.Join = s.joins
 	for _, m := range s.cluster.metas() {

@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/report"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 )
 
 func ClusterCommands(s *cli.Shell) []*cobra.Command {
@@ -223,11 +224,11 @@ func parseNode(s string) (proto.RPCAddress, proto.HostPort, error) {
 	if !ok {
 		return 0, proto.HostPort{}, cli.Usagef("node %q: want HOST:PORT", s)
 	}
-	address, err := net.ResolveTCPAddr("tcp", s) // prefers IPv4
+	found, err := resolver.Process.Lookup(context.Background(), hp.Host)
 	if err != nil {
 		return 0, proto.HostPort{}, cli.Usagef("node %q: %v", s, err)
 	}
-	ip := proto.NewRPCAddress(address.AddrPort())
+	ip := proto.FirstIPv4(found, hp.Port)
 	if ip.IsValid() && net.ParseIP(hp.Host) != nil {
 		hp = proto.HostPort{}
 	}

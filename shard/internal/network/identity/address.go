@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 )
 
 // Address is a server's advertised address in the forms that messages carry.
@@ -19,11 +20,8 @@ type Address struct {
 	HostPort proto.HostPort
 }
 
-// Resolver is the part of net.Resolver that a server uses.
-type Resolver interface {
-	LookupHost(ctx context.Context, host string) ([]string, error)
-	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
-}
+// Resolver is the resolver of the server.
+type Resolver = *resolver.Resolver
 
 // Resolve looks up an advertised host:port. It blocks.
 func Resolve(advertise string, names Resolver, logger *zap.Logger) (a Address, err error) {
@@ -36,12 +34,12 @@ func Resolve(advertise string, names Resolver, logger *zap.Logger) (a Address, e
 		return a, fmt.Errorf("advertised address %q: %w", advertise, err)
 	}
 	ips, err := waitForName(host, func() ([]netip.Addr, error) {
-		return names.LookupNetIP(context.Background(), "ip", host)
+		return names.Lookup(context.Background(), host)
 	}, nameRetry, logger)
 	if err != nil {
 		return a, fmt.Errorf("advertised address %q: %w", advertise, err)
 	}
-	if a.IP = proto.FirstIPv4(ips, uint16(number)); !a.IP.IsValid() {
+	if a.IP = proto.NewRPCAddress(netip.AddrPortFrom(resolver.Own(ips), uint16(number))); !a.IP.IsValid() {
 		logger.Info("the advertised host has no IPv4 address, so clients of Apache Pegasus cannot connect", zap.String("host", host))
 	}
 	a.HostPort = proto.NewHostPort(host, uint16(number))

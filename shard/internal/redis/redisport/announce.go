@@ -26,7 +26,7 @@ func (c *Config) offer() proto.RedisOffer {
 	resolve := func(host string) []netip.Addr {
 		ctx, cancel := context.WithTimeout(c.Life, lookupTimeout)
 		defer cancel()
-		ips, _ := c.Resolver.LookupNetIP(ctx, "ip", host) // none after an error
+		ips, _ := c.Resolver.Lookup(ctx, host) // none after an error
 		return ips
 	}
 	offer := proto.RedisOffer{Port: splitAddress(c.Redis.Listen).Port}
