@@ -174,6 +174,21 @@ func (f *injector) isolate() {
 	f.hold(outage|delay, "isolation", []any{s.Name}, heals...)
 }
 
+// silenceNames leaves the lookups of running processes unanswered while a server is lost, so that
+// the failover needs new connections. The server returns after the name servers.
+func (f *injector) silenceNames() {
+	f.with(f.cluster.Replicas, func(s *simcluster.Server) {
+		var heals []func()
+		for _, host := range f.hosts() {
+			heals = append(heals, f.cluster.Network.SilenceNames(host))
+		}
+		defer f.disturb(outage, "kill", s.Name)()
+		f.control(s.Kill)
+		f.hold(outage, "silent name servers", nil, heals...)
+		f.control(s.Start)
+	})
+}
+
 func (f *injector) cutLink() {
 	ends := some(f.rand, 2, f.hosts())
 	f.hold(outage|delay, "lost link", []any{ends}, f.cluster.Network.Cut(ends[0], ends[1]))

@@ -98,6 +98,9 @@ func drawSettings(seed uint64) *settings {
 	if r.oneIn(5) { // rarer than the other workloads, because its replies are large
 		s.workloads = append(s.workloads, startAmplifier)
 	}
+	if s.cluster.Names && len(s.faults) > 1 && r.oneIn(2) {
+		s.faults = append(s.faults, (*injector).silenceNames)
+	}
 	return s
 }
 
