@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resolver"
 )
 
 // This file diagnoses why no meta server answers as leader. It uses the last error from each
@@ -74,6 +75,8 @@ func reason(err error) string {
 		return "connection refused"
 	case errors.As(err, &dns) && dns.IsNotFound:
 		return "unknown host"
+	case errors.Is(err, resolver.ErrSilent):
+		return resolver.ErrSilent.Error()
 	case errors.Is(err, context.DeadlineExceeded):
 		return "no answer"
 	case errors.As(err, &op):
@@ -132,6 +135,9 @@ func (c *Client) whyNoLeader() error {
 	var errs []error
 	for _, a := range m.core.List() {
 		if t := m.troubles[a]; t.err != nil {
+			if host, _, _ := net.SplitHostPort(a); errors.Is(t.err, context.DeadlineExceeded) && c.opt.names.Unanswered(host) {
+				t.err = errors.Join(resolver.ErrSilent, t.err)
+			}
 			addresses, errs = append(addresses, a), append(errs, t.err)
 		}
 	}

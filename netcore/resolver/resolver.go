@@ -42,6 +42,9 @@ const (
 // goroutines; all resolvers of the system's names share their last good addresses.
 var Process = New(nil, nil)
 
+// ErrSilent explains a timeout with a name that is Unanswered.
+var ErrSilent = errors.New("no answer from a name server")
+
 // Resolver is safe for concurrent use. IP addresses pass through it without creating any state.
 type Resolver struct {
 	lookup LookupFunc // nil: the system's
@@ -110,7 +113,7 @@ func (r *Resolver) Lookup(ctx context.Context, host string) ([]netip.Addr, error
 	case e.err != nil:
 		return nil, e.err
 	}
-	return nil, &net.DNSError{Err: "no answer from a name server", Name: host, IsTimeout: true, UnwrapErr: ctx.Err()}
+	return nil, &net.DNSError{Err: ErrSilent.Error(), Name: host, IsTimeout: true, UnwrapErr: ctx.Err()}
 }
 
 // LookupHost is Lookup with the signature of net.LookupHost.
@@ -126,6 +129,14 @@ func (r *Resolver) LookupHost(ctx context.Context, host string) (list []string, 
 func (r *Resolver) Poll(host string) []netip.Addr {
 	_, now := r.use(host, true)
 	return now.addresses
+}
+
+// Unanswered reports whether the first lookup of a host is still running.
+func (r *Resolver) Unanswered(host string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e := r.names[host]
+	return e != nil && e.addresses == nil && e.err == nil
 }
 
 // Track looks up the hosts that are new or failing, so that their addresses are known before an

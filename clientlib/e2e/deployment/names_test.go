@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"strings"
 	"testing"
 
 	"pegasus/clientlib"
@@ -44,6 +45,9 @@ func TestClusterOutlastsItsNameServers(t *testing.T) {
 			netlab.Kill(s.running[s.path(leader, role+".toml")])
 		}
 		s.fill(s.client(clientlib.Options{})) // a new client has the addresses of its process
+		if _, err := s.tryShell("--timeout", "5s", "ls"); err == nil || !strings.Contains(err.Error(), "no answer from a name server") {
+			t.Errorf("a new process does not name the cause: %v", err)
+		}
 	})
 }
 
