@@ -25,8 +25,7 @@ import (
 // Options tunes a client. The zero value of every field means its default.
 type Options struct {
 	// Metas are the addresses ("host:port") of the meta servers, at least one that works. A host may be a name, also one
-	// that stands for several servers, or an IPv6 address in brackets. Names are looked up again when no meta answers,
-	// and keep their last addresses while lookups fail.
+	// that stands for several servers, or an IPv6 address in brackets. Names are looked up again when no meta answers.
 	// An element may be a list separated by commas, such as the value of PEGASUS_METAS.
 	// The client learns the other members from these servers, and follows changes of the group.
 	Metas []string
@@ -75,6 +74,7 @@ type Options struct {
 	// Dial replaces the dialer, for tests. Default: TCP without delay.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Resolve replaces the look-up of servers' names, for tests. It returns addresses without port.
+	// By default, a name keeps its last addresses while lookups fail.
 	Resolve func(ctx context.Context, host string) ([]string, error)
 
 	names     *resolver.Resolver
@@ -174,15 +174,15 @@ func Dial(o Options) (*Client, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, classified{ErrRefused, err}
 	}
+	for _, meta := range o.Metas {
+		host, _, _ := net.SplitHostPort(meta) // checked above
+		o.prefetch(host)
+	}
 	c := &Client{opt: o, epoch: time.Now(), nodes: map[string]*node{}, tables: map[string]*Table{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.clerk = clerk{client: c, wake: make(chan struct{}, 1)}
 	c.metas.core.Rand = c.seed()
 	c.metas.give(o.Metas)
-	for _, meta := range o.Metas {
-		host, _, _ := net.SplitHostPort(meta) // checked above
-		o.prefetch(host)
-	}
 	c.wg.Add(1)
 	go func() {
 		defer c.wg.Done()

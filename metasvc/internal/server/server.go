@@ -88,7 +88,7 @@ type Options struct {
 	// OnFatal is called once when the server cannot go on: its loop ended or the journal cannot be read.
 	OnFatal func(error)
 
-	// Resolver finds the addresses that clients get; nil = that of the process. Tests have their own.
+	// Resolver finds the addresses that clients get. Default: that of the process.
 	Resolver *resolver.Resolver
 	// Network replaces the sockets of the operating system in a simulation.
 	Network loop.Network
