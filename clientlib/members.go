@@ -66,6 +66,9 @@ func (c *Client) learnMembers(from string, response any) {
 	m.cluster, m.polled = r.Cluster.UUID, max(c.now(), 1)
 	if m.group.Learn(from, r.Metas) {
 		m.core.Set(m.group.Addresses())
+		for _, member := range r.Metas {
+			c.opt.prefetch(member.Name.Host)
+		}
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func (n *Node) watchNames() {
 	sh, names := n.shards[0], n.opts.resolver()
 	needed := []string{n.advertised.Host}
-	for _, address := range n.link.KnownMetas() {
+	for _, address := range n.metas.Current() {
 		meta, _ := proto.ParseAddress(address)
 		needed = append(needed, meta.Host)
 	}

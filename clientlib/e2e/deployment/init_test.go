@@ -40,6 +40,9 @@ func TestOutputOfInitServesBehindFirewalls(t *testing.T) {
 			if !netlab.Isolate(t) {
 				return
 			}
+			if c.named {
+				netlab.StartNameServers(t, c.family)
+			}
 			s := install(t, c.family, c.named, c.flags...)
 			s.checkFirewall()
 			s.shell("create", "db0", "-p", "4", "-e", "redis.layout=slots")

@@ -418,10 +418,10 @@ func (l *Link) Tell(kind proto.PeerKind, state any) {
 }
 
 // Renew reconnects to send a new Hello, because the server has replicas that the leader has not
-// checked.
+// checked, or a new IP address.
 func (l *Link) Renew() {
 	if s := l.host.Session(l.ref); s != nil {
-		s.Close(errors.New("the server has found more replicas"))
+		s.Close(errors.New("the server has more replicas or a new address"))
 	}
 }
 
