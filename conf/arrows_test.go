@@ -24,6 +24,7 @@ var arrows = map[string][]string{
 	"netcore/holdpoint":  {},
 	"netcore/ring":       {},
 	"netcore/plantedbug": {},
+	"netcore/pemfile":    {"netcore/textfile"},
 	"netcore/varint":     {},
 	"netcore/largebuf":   {},
 
@@ -292,8 +293,8 @@ var arrows = map[string][]string{
 	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 }
 
-// forAll are small, pure packages without imports from this module, which every package may use.
-var forAll = []string{"netcore/plantedbug", "netcore/varint"}
+// forAll are small packages at the bottom of the import graph, which every package may use.
+var forAll = []string{"netcore/pemfile", "netcore/plantedbug", "netcore/varint"}
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"pegasus/netcore/clustertime/timesource"
+	"pegasus/netcore/pemfile"
 	"pegasus/netcore/resolver"
 )
 
@@ -128,18 +129,14 @@ func (s S3) transport(secure bool, patience time.Duration) (*http.Transport, err
 	if s.CAFile == "" || !secure {
 		return t, nil
 	}
-	pem, err := os.ReadFile(s.CAFile)
-	if err != nil {
-		return nil, err
-	}
 	pool := t.TLSClientConfig.RootCAs
 	if pool == nil {
 		if pool, err = x509.SystemCertPool(); err != nil {
 			pool = x509.NewCertPool()
 		}
 	}
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s has no certificate in PEM", s.CAFile)
+	if err := pemfile.AddAuthorities(pool, s.CAFile); err != nil {
+		return nil, err
 	}
 	t.TLSClientConfig.RootCAs = pool
 	return t, nil
