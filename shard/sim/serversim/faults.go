@@ -57,7 +57,7 @@ type injector struct {
 var allFaults = []func(*injector){
 	(*injector).kill, (*injector).kill, (*injector).powerOff, (*injector).restart, (*injector).pause, (*injector).isolate,
 	(*injector).cutLink, (*injector).slowLinks, (*injector).slowDisk, (*injector).fillDisk, (*injector).loseMeta, (*injector).loseTwo,
-	(*injector).stallStores, (*injector).loseReplicas, (*injector).replaceMeta,
+	(*injector).stallStores, (*injector).loseReplicas,
 }
 
 func startFaults(w *world) {

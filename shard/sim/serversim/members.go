@@ -10,8 +10,7 @@ import (
 // is cut off meanwhile still knows a member.
 func (f *injector) replaceMeta() {
 	c := f.cluster
-	if len(c.Metas) != 3 {
-		f.loseMeta()
+	if len(c.Metas) != 3 { // another replacement is under way
 		return
 	}
 	f.with(c.Metas[1:], func(old *simcluster.Server) {

@@ -101,6 +101,9 @@ func drawSettings(seed uint64) *settings {
 	if s.cluster.Names && len(s.faults) > 1 && r.oneIn(2) {
 		s.faults = append(s.faults, (*injector).silenceNames)
 	}
+	if s.cluster.MetaCount == 3 && len(s.faults) > 0 && r.oneIn(2) {
+		s.faults = append(s.faults, (*injector).replaceMeta)
+	}
 	return s
 }
 
