@@ -40,6 +40,8 @@ type Options struct {
 	Metas       []string
 	Zone        string // rack or zone that meta spreads copies over; empty if none
 
+	Agreed map[string]string // the settings on which servers must agree, by key; meta compares them
+
 	Limits       Limits
 	Reads        rrdb.Limits
 	Log          mutlog.Options

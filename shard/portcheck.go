@@ -23,7 +23,7 @@ func (n *Node) startPortChecks() {
 	if n.redis != nil {
 		s.Forward = n.tryForward
 		s.Routes = func(ctx context.Context) (*proto.QueryCfgResponse, error) {
-			return n.home.QueryRouting(ctx, n.opts.Metas, n.redis.Tables[0])
+			return n.home.QueryRouting(ctx, n.opts.Metas, n.redis.Databases()[0])
 		}
 	}
 	n.problems.Watch(n.checks.Problems)

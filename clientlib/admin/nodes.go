@@ -48,3 +48,10 @@ func (a Admin) DetectHotkey(ctx context.Context, address string, gpid proto.GPID
 	}
 	return key, hint, err
 }
+
+// RemoveNode takes a dead replica server off the list of nodes. It is refused for a live server,
+// and for one that may have the only copy of a partition. A server that returns joins as a new one.
+func (a Admin) RemoveNode(ctx context.Context, node string) error {
+	_, err := a.leaderCommand(ctx, "node.remove", node)
+	return err
+}

@@ -66,6 +66,8 @@ type Options struct {
 	Tokens []byte
 	// Entropy is random and differs at every start. UUIDs are made from it; without it none are.
 	Entropy []byte
+	// Agreed are the settings on which servers must agree, by key. The problem list compares them.
+	Agreed map[string]string
 }
 
 // Limits of the cluster and of the work in flight.
@@ -306,7 +308,8 @@ func (c *Core) committed(now Now, e Committed, out *Effects) error {
 	}
 	c.index(now, out)
 	c.spread(now, out) // before anything that speaks of a new node
-	if c.identities.Committed(now, cmd.Body, res, c.delta.Apps, out) {
+	_, renumbered := cmd.Body.(*state.SetDatabases)
+	if c.identities.Committed(now, cmd.Body, res, c.delta.Apps, out) || renumbered {
 		c.announceIdentity(now, out)
 	}
 	if cmd.Origin == c.opt.Origin {
@@ -423,6 +426,7 @@ func (c *Core) tick(now Now, out *Effects) {
 		c.acl.EnsureTokenKey(out)
 		c.identities.AssignMissingUUIDs(now, out)
 		c.identities.ForgetRefused(now)
+		followDatabaseFiles(c, nil, out)
 		c.maintainer.EndAbandonedEvacuation(out)
 		c.backups.Housekeeping(now, out)
 		c.bulkLoads.LeaveLoads(now, out)

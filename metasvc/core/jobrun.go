@@ -194,6 +194,7 @@ func init() {
 	ownProposes((*Core).controlJob)
 	ownProposes((*Core).startJob)
 	ownProposes((*Core).returnNode)
+	ownProposes(removeNode)
 }
 
 // JobRequest is an operator's word on a job. Its answer is *AdminResponse.
@@ -215,6 +216,9 @@ type StartRequest struct {
 
 // ReturnRequest puts a node back into service. Its answer is *AdminResponse.
 type ReturnRequest struct{ Node string }
+
+// RemoveRequest takes a dead node off the list. Its answer is *AdminResponse.
+type RemoveRequest struct{ Node string }
 
 // JobsRequest asks for jobs: one, or with ID 0 all. Its answer is *AdminResponse.
 type JobsRequest struct{ ID int64 }
@@ -312,6 +316,9 @@ func (c *Core) startJob(now Now, r *StartRequest) (state.Body, state.Result) {
 			return control.Refuse(proto.ErrObjectNotFound, "there is no node %q", r.Node)
 		}
 		job.Node = m.id
+		if job.Kind == state.JobDrain && c.st.Node(m.id).Mode == state.NodeLeaving {
+			return c.maintainer.InsteadOfDrain(job)
+		}
 	}
 	if job.Kind == state.JobUpgrade {
 		r.Version = strings.TrimPrefix(r.Version, "v")
@@ -353,4 +360,12 @@ func (c *Core) returnNode(now Now, r *ReturnRequest) (state.Body, state.Result) 
 		return control.Refuse(proto.ErrObjectNotFound, "there is no node %q", r.Node)
 	}
 	return &state.ReturnNode{Node: m.id, Now: now.Unix}, state.Result{}
+}
+
+func removeNode(c *Core, _ Now, r *RemoveRequest) (state.Body, state.Result) {
+	m, ok := c.memberAt(r.Node)
+	if !ok {
+		return control.Refuse(proto.ErrObjectNotFound, "there is no node %q", r.Node)
+	}
+	return c.maintainer.Remove(m.view())
 }

@@ -73,3 +73,5 @@ func (m *member) Counts() control.ReplicaCounts {
 }
 
 func (m *member) MaxClusterVersion() proto.ClusterVersion { return m.maxVersion }
+
+func (m *member) Settings() map[string]string { return m.settings }

@@ -58,6 +58,10 @@ type member struct {
 
 	redis redisOffer
 
+	settings      map[string]string // NodeHello.Settings
+	fileDatabases []string          // NodeHello.Databases
+	sentDatabases []string          // the cluster's list as it was last sent
+
 	stall   proto.DiskStall // its last report of stalled disks, see stall.go
 	stallAt int64           // monotonic time of that report; 0: none
 
@@ -207,6 +211,7 @@ func (c *Core) takeIn(now Now, e Hello, out *Effects) {
 	}
 	c.identities.AdoptTableUUIDs(e.Msg.Tables, out)
 	raised := versiongate.Adopt(leaderView{c}, e.Msg, len(c.members) == 0, out)
+	followDatabaseFiles(c, e.Msg, out)
 	// The welcome follows the registration in the journal, and so the version and the reservation too.
 	if c.identities.ReserveNumbers(e.Msg.Tables, out) || raised || old == nil || *old != n {
 		c.propose(&state.RegisterNode{Node: n}, waiter{link: e.Link, seq: e.Seq, args: e.Msg}, out)
@@ -265,6 +270,8 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	m.metas, m.book = c.opt.Metas, 0
 	m.welcomed, m.statusAt, m.disks, m.loads, m.unsure, m.closed, m.cleared = now.Mono, 0, nil, loadreport.List{}, false, nil, nil
 	m.takesLoads, m.takesSome, m.maxVersion = msg.Loads, msg.Sparse, msg.MaxClusterVersion
+	m.settings, m.fileDatabases, m.sentDatabases = msg.Settings, msg.Databases, c.st.Databases().Tables
+	followDatabaseFiles(c, msg, out) // the version may have risen, and other servers may have joined
 	c.identities.Welcomed(m.id)
 	if len(m.reports) == 0 {
 		m.reports = make(reports, min(len(msg.Replicas), state.MaxPartitions))
@@ -276,7 +283,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	out.Send = append(out.Send, Send{Link: link, Kind: proto.PeerHelloAck, Seq: seq, Msg: &proto.NodeHelloAck{
 		ClusterName: c.opt.ClusterName, Leader: c.opt.Self, Revision: c.st.Revision(), Apps: apps, Partitions: parts,
 		Nodes: c.peers(), Settings: c.settingsOf(m, apps, parts), Metas: c.opt.Metas, Access: c.aclUpdateFor(m), StatusChanges: true, Integrity: true,
-		Cluster: c.st.ClusterUUID(), ClusterVersion: c.st.ClusterVersion(),
+		Cluster: c.st.ClusterUUID(), ClusterVersion: c.st.ClusterVersion(), Databases: m.sentDatabases,
 	}})
 }
 
@@ -599,17 +606,18 @@ func (c *Core) sendAssign(now Now, m *member, apps []proto.AppInfo, parts []prot
 	m.relevant, m.pushed = c.st.Revision(), now.Mono
 	out.Send = append(out.Send, Send{Link: m.link, Kind: proto.PeerAssign, Msg: &proto.Assignments{
 		Revision: c.st.Revision(), Apps: apps, Partitions: parts, Nodes: nodes, Settings: c.settingsOf(m, apps, parts),
-		Metas: m.unsaid(c.opt.Metas), Access: c.aclUpdateFor(m), Cluster: c.st.ClusterUUID(), ClusterVersion: c.st.ClusterVersion(),
+		Metas: unsaid(&m.metas, c.opt.Metas), Access: c.aclUpdateFor(m), Cluster: c.st.ClusterUUID(), ClusterVersion: c.st.ClusterVersion(),
+		Databases: unsaid(&m.sentDatabases, c.st.Databases().Tables),
 	}})
 }
 
-// unsaid returns the members of the meta group if the node has not been told of just these, and notes that it has now.
-func (m *member) unsaid(metas []string) []string {
-	if slices.Equal(m.metas, metas) {
+// unsaid returns a list unless it is the one that a node was last sent, and records it as sent.
+func unsaid(sent *[]string, list []string) []string {
+	if slices.Equal(*sent, list) {
 		return nil
 	}
-	m.metas = metas
-	return metas
+	*sent = list
+	return list
 }
 
 // collect lists what concerns the node and changed after a revision; with -1 everything that concerns it. A table is

@@ -152,6 +152,10 @@ func run(c *conf.Meta, opt metasvc.Options) error {
 	go tls.Watch(watching)
 	go door.Watch(watching)
 	opt.RaftListen, opt.TLS, opt.Door, opt.Audit, opt.Logger = door.Listen(tls.Listen(raft), journal.Refusal), tls, door, doors.Audit, log
+	opt.Agreed = c.Agreed("")
+	if opt.BackupKey != nil {
+		opt.Agreed = c.Agreed(opt.BackupKey.String())
+	}
 	opt.MinPasswordLength = c.Login.MinPasswordLength
 	opt.Exposed = authconfig.ExposureWarning(c.Security, c.Login, c.Node.Listen)
 	if opt.Backup, err = providers.Open(c.Backup, opt.TimeSource); err != nil {

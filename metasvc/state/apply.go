@@ -102,14 +102,8 @@ func (c *RegisterNode) apply(s *State, d *Delta) Result {
 	d.restarted = old != nil && old.Incarnation != n.Incarnation
 	s.revision++
 	for _, o := range s.Nodes() {
-		if o.ID == n.ID || o.Address != n.Address {
-			continue
-		}
-		d.Nodes = append(d.Nodes, o.ID)
-		if s.isMember(o.ID) {
-			o.Address, o.IP, o.Transfer = proto.HostPort{}, 0, ""
-		} else {
-			delete(s.nodes, o.ID)
+		if o.ID != n.ID && o.Address == n.Address {
+			s.unlist(o, d)
 		}
 	}
 	next := *n

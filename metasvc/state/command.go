@@ -66,7 +66,9 @@ var bodies = [...]Body{
 	37: (*RaiseVersion)(nil),
 	38: (*ReplaceApp)(nil),
 	39: (*RecordResult)(nil),
+	40: (*SetDatabases)(nil),
 	41: (*AddAccess)(nil),
+	42: (*RemoveNode)(nil),
 }
 
 // numberOf is where bodies has the type of b.

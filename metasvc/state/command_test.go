@@ -81,7 +81,7 @@ func TestLaterFormats(t *testing.T) {
 	sampled[numberOf(&AddAccess{})] = true                                                // see TestAddAccessFormat
 	sampled[numberOf(&ReplaceApp{})] = true                                               // see TestExchangeHandsOverNameSettingsAndPolicy
 	sampled[numberOf(&RecordResult{})] = true                                             // see TestReceiptFormat
-	for _, c := range slices.Concat(sampleCommands(), laterCommands()) {
+	for _, c := range slices.Concat(sampleCommands(), laterCommands(), factCommands()) {
 		sampled[numberOf(c.Body)] = true
 	}
 	for i, row := range bodies {

@@ -33,6 +33,8 @@ type snapshot struct {
 
 	Version *clusterversion.Stamp `thrift:"14,opt"`
 
+	Databases *Databases `thrift:"15,opt"`
+
 	Receipts        []receipt `thrift:"30,opt"`
 	EvictedReceipts int64     `thrift:"31,opt"`
 }
@@ -68,6 +70,9 @@ func (s *State) appendSnapshot(dst []byte, book *access.Snapshot) []byte {
 	}
 	if len(s.forgotten) > 0 {
 		snap.Forgotten = s.forgotten
+	}
+	if len(s.databases.Tables) > 0 {
+		snap.Databases = &s.databases
 	}
 	snap.Receipts, snap.EvictedReceipts = s.receipts.kept, s.receipts.evicted
 	if s.version.Version > 0 {
@@ -151,6 +156,9 @@ func ReadSnapshot(b []byte) (*State, error) {
 	}
 	if s.book != nil {
 		s.book.Logouts = s.readLogouts(0) // earlier releases keep only the options
+	}
+	if snap.Databases != nil {
+		s.databases = *snap.Databases
 	}
 	if snap.Forgotten != nil {
 		s.forgotten = snap.Forgotten

@@ -44,6 +44,7 @@ type State struct {
 	// partitions is the number of partitions of all tables in apps.
 	partitions int
 	receipts   receipts
+	databases  Databases
 }
 
 // App is a table.

@@ -45,7 +45,7 @@ var table = [Latest + 1]Entry{
 	v5: {"1.4.0", 37},
 	v6: {"1.5.0", 38},
 	v7: {"1.6.0", 39},
-	v8: {"1.7.0", 41},
+	v8: {"1.7.0", 42},
 }
 
 // Describe returns the entry of a version from Initial to Latest.

@@ -91,6 +91,10 @@ type NodeHello struct {
 	// supports.
 	ClusterVersion    ClusterVersion `thrift:"18,opt"`
 	MaxClusterVersion ClusterVersion `thrift:"19,opt"`
+	// Settings are those on which servers must agree, by key. Databases is the node's redis.tables,
+	// if it has a Redis port.
+	Settings  map[string]string `thrift:"20,opt" json:",omitempty"`
+	Databases []string          `thrift:"21,opt" json:",omitempty"`
 }
 
 // PeerNode is a registered node as the others reach it. An invalid Address is that of a node whose address another one
@@ -182,6 +186,8 @@ type NodeHelloAck struct {
 	Integrity bool `thrift:"14,opt"`
 	// ClusterVersion is the version in force.
 	ClusterVersion ClusterVersion `thrift:"15,opt"`
+	// Databases is the cluster's list of Redis databases; empty if it has none.
+	Databases []string `thrift:"16,opt" json:",omitempty"`
 }
 
 // NodeBeacon says that the node lives. SentAt is the node's own monotonic clock in nanoseconds, echoed unread.
@@ -228,6 +234,8 @@ type Assignments struct {
 	Cluster    ClusterUUID       `thrift:"8,opt"` // as in NodeHelloAck
 
 	ClusterVersion ClusterVersion `thrift:"9,opt"` // as in NodeHelloAck
+
+	Databases []string `thrift:"10,opt" json:",omitempty"` // as in NodeHelloAck, when it changed
 }
 
 // Proposal asks a node to bring about a change of configuration: members act, meta only proposes. It may be lost, doubled

@@ -81,8 +81,17 @@ func options(c *conf.Replica) (shard.Options, error) {
 	if err != nil {
 		return shard.Options{}, err
 	}
+	key, err := keyFrom("encryption.backup_key", c.Encryption.BackupKey, "")
+	if err != nil {
+		return shard.Options{}, err
+	}
+	keyID := ""
+	if key != nil {
+		keyID = key.String()
+	}
 	return shard.Options{
 		ClusterName:  c.ClusterName,
+		Agreed:       c.Agreed(keyID),
 		TimeSource:   clock,
 		Listen:       c.Node.Listen,
 		Advertise:    c.Node.Advertise,

@@ -109,7 +109,7 @@ func (s *Server) coversPartition(t *routes.Table, m *route.Map, partition int32)
 
 // reachesClusterClients reports whether clients in cluster mode, which have no SELECT, use a table.
 // Another table must not claim to be a cluster: its client would reconnect and write to the first.
-func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == s.Tables[0] }
+func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == s.Databases()[0] }
 
 // announcedOwner returns the server announced for a partition of a slot-layout table. Clients
 // refuse to work while a slot has no owner, so this server stands in for a missing primary. For a

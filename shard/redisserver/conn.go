@@ -78,9 +78,11 @@ type Host interface {
 // must not change once it has a connection; the other fields are safe for concurrent use.
 type Server struct {
 	Routes *routes.Routes
-	// Tables are the first databases. Catalog knows the later ones; nil means that there are none.
-	Tables  []string
-	Catalog *databases.Catalog
+	// Tables are the first databases until SetDatabases assigns a list; see Databases. Catalog knows
+	// the later ones; nil means that there are none.
+	Tables   []string
+	assigned atomic.Pointer[databases.Numbering]
+	Catalog  *databases.Catalog
 	// Indexes maps each geo table to its index table. GeoLayout applies to all indexes.
 	Indexes   map[string]string
 	GeoLayout geoindex.Layout
@@ -214,7 +216,7 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c.txMemory = s.Memory.Claim(membudget.Transactions, c.owner)
 	c.largeCommands = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests, c.owner)}
 	s.scriptCache.setBudget(s.Memory)
-	c.db.switchTo(0, s.Tables[0])
+	c.db.switchTo(0, s.Databases()[0])
 	c.updateMemoryOwner()
 	now := time.Since(processStart)
 	c.published.state = clientState{conn: c, id: id, address: h.Address(), localAddress: h.LocalAddress(), openedAt: now, lastActiveAt: now, queuedCommands: -1, redirectionID: -1}

@@ -50,7 +50,7 @@ func reset(c *Conn, _ *command) verdict {
 	c.tracking.stop()
 	c.endTransaction()
 	c.v3, c.name, c.monitor, c.replyMode = false, "", nil, repliesOn
-	c.db.switchTo(0, c.server.Tables[0])
+	c.db.switchTo(0, c.server.Databases()[0])
 	c.replyWith(func(w *resp.Writer) { w.Status("RESET") })
 	return proceed
 }

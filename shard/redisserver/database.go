@@ -30,6 +30,9 @@ type database struct {
 	scope  // The current command uses this copy.
 	server *Server
 	number int // number is 0 if the table was selected by name.
+	byName bool
+	// confirmedBy is the assigned list that is known to give the table its number, or nil.
+	confirmedBy *databases.Numbering
 
 	// layoutView is the view from which layout was read. staleView is a view that the meta servers
 	// failed to refresh in time, so that no further refusal waits for it.
@@ -46,13 +49,14 @@ func (s *Server) resolveDatabase(word []byte) (number int, table string, ok bool
 	if err != nil {
 		return 0, string(word), len(word) > 0 && len(word) <= maxNameBytes
 	}
-	table, ok = databases.Numbering(s.Tables).Table(number)
-	return number, table, ok && (number < len(s.Tables) || s.numbersByName())
+	list := s.Databases()
+	table, ok = list.Table(number)
+	return number, table, ok && (number < len(list) || s.numbersByName())
 }
 
 func (d *database) switchTo(number int, table string) {
 	d.number, d.table, d.geoIndex = number, d.server.Routes.Table(table), nil
-	d.layoutView, d.staleView = nil, nil
+	d.layoutView, d.staleView, d.confirmedBy, d.byName = nil, nil, nil, false
 	if index, ok := d.server.Indexes[table]; ok {
 		d.geoIndex = d.server.Routes.Table(index)
 	}

@@ -242,6 +242,11 @@ func (c *Conn) admit(cmd *command) verdict {
 	if c.departure.inputEnded && cmd.onlyReads() && c.host.Departed() {
 		return "ERR the client has disconnected" // the reply could not be delivered
 	}
+	if list := c.db.confirmedBy; cmd.Route != redis.ToConnection && (list == nil || list != c.server.assigned.Load()) {
+		if v := c.confirmDatabase(); v != proceed {
+			return v
+		}
+	}
 	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
 		if now := c.host.Now(); !c.calls.outage.isInputOverdue(now) {
 			if c.awaitCluster() {

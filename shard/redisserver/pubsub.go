@@ -53,7 +53,7 @@ type subscriber struct {
 func (c *Conn) ensureSubscriber() *subscriber {
 	if c.subscriber == nil {
 		s := &subscriber{conn: c, pubSubHost: c.host.(pubSubHost)}
-		s.Client, s.Hub().Databases = s, c.server.Tables
+		s.Client, s.Hub().Databases = s, c.server.Databases
 		s.Memory = c.server.Memory.Account(membudget.Subscribers, c.owner)
 		s.memory = s.Memory
 		c.subscriber = s
@@ -238,7 +238,7 @@ func checkChannel(c *Conn, cmd *command) verdict {
 	if c.server.Sentinel.reservesChannel(cmd.words[1]) {
 		return "NOPERM this channel is reserved for Sentinel events"
 	}
-	if pubsub.Databases(c.server.Tables).Forged(cmd.words[1], c.db.table.Name) {
+	if pubsub.Databases(c.server.Databases()).Forged(cmd.words[1], c.db.table.Name) {
 		return "NOPERM this channel is reserved for the keyspace notifications of another table"
 	}
 	return proceed

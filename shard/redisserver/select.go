@@ -28,7 +28,7 @@ func (s *Server) namingRuleRefusal() error {
 // listing returns the databases as last known.
 func (s *Server) listing() databases.Listing {
 	if !s.numbersByName() {
-		return databases.Listing{Tables: s.Tables, Recent: true}
+		return databases.Listing{Tables: s.Databases(), Recent: true}
 	}
 	return s.Catalog.Listing()
 }
@@ -69,7 +69,7 @@ var errUnlisted = errors.New("the meta servers have not listed the databases")
 // a listing that is newer than the command, so a database works as soon as it has been created.
 func checkSelect(c *Conn, cmd *command) verdict {
 	number, _, ok := c.server.resolveDatabase(cmd.words[1])
-	if !ok || number < len(c.server.Tables) {
+	if !ok || number < len(c.server.Databases()) {
 		return proceed
 	}
 	if l := c.server.listing(); l.Recent && l.Has(number) {
@@ -83,14 +83,19 @@ func checkSelect(c *Conn, cmd *command) verdict {
 	case current:
 		return verdict(c.server.noDatabaseError(cmd.words[1]))
 	}
-	// Pipelined commands must not run in the previous database, so the refusal is the last reply.
-	c.closeReason = errUnlisted
+	return c.refuseAndClose(errUnlisted)
+}
+
+// refuseAndClose makes a refusal the last reply, so that no pipelined command runs in the wrong
+// database.
+func (c *Conn) refuseAndClose(why error) verdict {
+	c.closeReason = why
 	c.host.After(0, func() {
 		if !c.closed {
 			c.flushReplies()
 		}
 	})
-	return verdict("LOADING " + errUnlisted.Error())
+	return verdict("LOADING " + why.Error())
 }
 
 func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
@@ -99,6 +104,8 @@ func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
 			c.latestWrites.changeTable()
 		}
 		c.db.switchTo(number, table)
+		_, err := strconv.Atoi(string(words[1]))
+		c.db.byName = err != nil
 		c.updateMemoryOwner()
 		w.Status("OK")
 	} else {
@@ -113,7 +120,7 @@ func (s *Server) noDatabaseError(word []byte) string {
 	if err != nil || number < 0 || s.Catalog == nil {
 		return text
 	}
-	table, ok := databases.Numbering(s.Tables).Table(number)
+	table, ok := s.Databases().Table(number)
 	switch err := s.namingRuleRefusal(); {
 	case number >= databases.Limit:
 		return fmt.Sprintf("%s: a number above %d must be in redis.tables; SELECT also takes the name of a table", text, databases.Limit-1)
@@ -130,7 +137,8 @@ func (s *Server) noDatabaseError(word []byte) string {
 // createCommand returns the shell command that creates a table for Redis clients.
 func (s *Server) createCommand(table string) string {
 	command := "pegasus-shell create " + table + " -e " + proto.EnvRedisLayout + "=" + proto.LayoutSingle
-	if number, ok := databases.Numbering(s.Tables).Number(table); ok && number >= len(s.Tables) {
+	list := s.Databases()
+	if number, ok := list.Number(table); ok && number >= len(list) {
 		command += "," + proto.EnvRedisNumbered + "=true"
 	}
 	return command

@@ -89,9 +89,13 @@ var examples = map[string]string{
 	"jobs":                  "jobs -j",
 	"pause_job":             "pause_job 4",
 	"rebalance":             "rebalance --wait -j",
+	"remove_node":           "remove_node 10.0.0.3:34801 --yes",
 	"resume_job":            "resume_job 4",
 	"return_node":           "return_node 10.0.0.3:34801",
 	"upgrade":               "upgrade 1.2.3 -j",
+
+	"redis_databases":     "redis_databases",
+	"set_redis_databases": "set_redis_databases temp stat t1 --yes",
 
 	"add_backup_policy":     "add_backup_policy -p nightly -b local -a temp -s 02:30 -c 7",
 	"backup":                "backup --table temp --provider local --wait",

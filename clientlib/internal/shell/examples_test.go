@@ -20,6 +20,7 @@ var refusedExamples = map[string]string{
 	"meta_add":              "start the new member first",
 	"meta_remove":           "is not a member",
 	"decommission":          "there is no node",
+	"remove_node":           "is alive",
 	"recover":               "ERR_SERVICE_ALREADY_RUNNING",
 	"discard_unknown_table": "no server reports replicas of an unknown table",
 	"rotate_token_key":      "logins are off",

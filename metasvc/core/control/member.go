@@ -23,6 +23,8 @@ type Member interface {
 	MaxClusterVersion() proto.ClusterVersion // the newest that it supports, by its Hello
 	// RedisSince is its latest proto.RedisOffer.Since; 0 if it offers no Redis port.
 	RedisSince() int64
+	// Settings are those on which servers must agree, by its Hello.
+	Settings() map[string]string
 
 	Disks() []proto.DiskStatus
 	Full() bool    // no disk has room for another replica

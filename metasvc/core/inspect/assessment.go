@@ -77,6 +77,7 @@ func (c *Controller) assessServers(now control.Now, a *Assessment) (more bool) {
 		if m.Alive() {
 			s.Fault, s.Disks, s.Problems = fault(now, m), m.Disks(), a.Reports(id)
 			s.Outdated, s.Roles = m.StatusAt() < m.Welcomed(), c.roles(id, s.Problems)
+			s.Settings = m.Settings()
 			a.full[id] = s.BlocksWrites()
 		}
 		a.Servers = append(a.Servers, s)

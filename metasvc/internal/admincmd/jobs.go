@@ -20,6 +20,8 @@ var jobCommands = []command{
 	asking("node.list", seeing, "List the replica servers with their modes and zones", "", func(*Commands, []string) (any, error) { return &core.NodesRequest{}, nil }, nodeList),
 	asking("node.return", changing, "Return a drained or decommissioned node to service", "<host:port>",
 		withNode(func(node string) any { return &core.ReturnRequest{Node: node} }), JustDone),
+	asking("node.remove", changing, "Remove a dead node from the list of nodes", "<host:port>",
+		withNode(func(node string) any { return &core.RemoveRequest{Node: node} }), JustDone),
 	asking("upgrade", changing, "Take the replica servers out of service one after the other, to be restarted with a version", "[version]",
 		withOption(func(version string) any { return &core.StartRequest{Kind: "upgrade", Version: version} }), OneJob),
 	asking("balance", changing, "Move replicas until they are spread evenly across the nodes", "[table]",

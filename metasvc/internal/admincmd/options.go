@@ -24,6 +24,13 @@ var optionCommands = []command{
 	{"meta.lb.get_balance_operation_count", seeing, "Get balance operation count", "[total | move_pri | copy_pri | copy_sec | detail]", (*Commands).cmdOperations},
 	{state.OptIgnoredApps, option, "Get, set or clear balancer ignored_app_list", "<get|set|clear> [app_id1,app_id2..]", (*Commands).cmdIgnored},
 	{state.OptBlackList, option, "Control the assign secondary black list", "[<host:port,..>|clear]", (*Commands).cmdBlackList},
+	asking("redis.databases", seeing, "List the tables that are the Redis databases", "",
+		func(*Commands, []string) (any, error) { return &core.DatabasesRequest{}, nil },
+		func(r *core.AdminResponse) any {
+			return map[string]any{"error": "ok", "databases": append([]string{}, r.Databases...)}
+		}),
+	asking("redis.set_databases", changing, "Set the tables that are the Redis databases", "<table> [table...]",
+		func(_ *Commands, args []string) (any, error) { return &core.SetDatabasesRequest{Tables: args}, nil }, JustDone),
 }
 
 // set stores an option and answers as all commands that set one.

@@ -49,6 +49,8 @@ type about struct {
 	MaxClusterVersion proto.ClusterVersion `json:"max_cluster_version,omitempty"`
 	// Problems are the member's own, see ShareProblems.
 	Problems []proto.Problem `json:"problems,omitempty"`
+	// Settings are the member's own, see ShareSettings.
+	Settings map[string]string `json:"settings,omitempty"`
 }
 
 // idle reports whether a member has made no promises. Groups elect their first leader in term 2.

@@ -134,6 +134,9 @@ func (j *Journal) view() view {
 	if source := j.problems.Load(); source != nil {
 		v.Problems = (*source)()
 	}
+	if settings := j.settings.Load(); settings != nil {
+		v.Settings = *settings
+	}
 	v.Idle = v.Term < 2 && v.Last <= firstIndex && !j.restored
 	if v.empty() {
 		v.Voters = j.file

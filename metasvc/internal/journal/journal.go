@@ -132,6 +132,7 @@ type Journal struct {
 	restored  bool     // it began with a snapshot
 	waiting   atomic.Pointer[string]
 	problems  atomic.Pointer[func() []proto.Problem]
+	settings  atomic.Pointer[map[string]string]
 	fatal     func(error)
 	failOnce  sync.Once
 

@@ -33,13 +33,17 @@ type MemberState struct {
 	Refused bool
 	// MaxClusterVersion is the newest that the member supports; 0 if it does not say.
 	MaxClusterVersion proto.ClusterVersion
-	// Problems are those that another member shares; none for the member that asks.
+	// Problems and Settings are those that another member shares; none for the member that asks.
 	Problems []proto.Problem
+	Settings map[string]string
 }
 
 // ShareProblems sets the source of the problems that other members see in their Survey. The source
 // must be safe for concurrent use and must not block.
 func (j *Journal) ShareProblems(source func() []proto.Problem) { j.problems.Store(&source) }
+
+// ShareSettings sets the settings that other members see in their Survey.
+func (j *Journal) ShareSettings(settings map[string]string) { j.settings.Store(&settings) }
 
 // Survey queries the condition of all members, and blocks for at most wait. Only the leader's
 // result is reliable: other members may be behind themselves.
@@ -72,6 +76,7 @@ func (j *Journal) Survey(wait time.Duration) []MemberState {
 			out[a.member].Condition, out[a.member].Refused = a.condition(term, commit), errors.Is(a.err, syscall.ECONNREFUSED)
 			if a.v.about != nil {
 				out[a.member].Problems, out[a.member].MaxClusterVersion = a.v.Problems, a.v.MaxClusterVersion
+				out[a.member].Settings = a.v.Settings
 			}
 			if !out[a.member].Votes && out[a.member].Condition == Alive {
 				out[a.member].Condition = Behind // it is about to be promoted

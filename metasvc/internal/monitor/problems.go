@@ -40,6 +40,7 @@ type assessor struct {
 
 func (a *assessor) start(j *journal.Journal) {
 	j.ShareProblems(a.Own)
+	j.ShareSettings(a.s.Options.Agreed)
 	a.ended.Go(func() {
 		ticker := time.NewTicker(assessPeriod)
 		defer ticker.Stop()
@@ -144,12 +145,12 @@ func (a *assessor) Own() []proto.Problem {
 
 func (a *assessor) metas() []assess.Meta {
 	s := a.s
-	list := []assess.Meta{{Address: s.Options.Advertise, Problems: a.Own()}}
+	list := []assess.Meta{{Address: s.Options.Advertise, Problems: a.Own(), Settings: s.Options.Agreed}}
 	for _, m := range a.members {
 		if m.ID == s.Options.Advertise {
 			continue
 		}
-		meta := assess.Meta{Address: m.ID, Unreachable: m.Condition == journal.Unreachable, Problems: m.Problems}
+		meta := assess.Meta{Address: m.ID, Unreachable: m.Condition == journal.Unreachable, Problems: m.Problems, Settings: m.Settings}
 		if m.Condition != journal.Alive {
 			meta.Fault = string(m.Condition)
 		}

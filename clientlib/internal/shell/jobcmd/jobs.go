@@ -57,7 +57,19 @@ func JobCommands(s *cli.Shell) []*cobra.Command {
 				return c.Done("node %s is back in service", args[0])
 			})
 		})
-	for _, cmd := range []*cobra.Command{drain, decommission, back} {
+	remove := s.Command(cli.GroupJobs, "remove_node <node>", "remove a dead node from the list of nodes",
+		func(c *cli.Call, args []string) error {
+			if err := c.Permit("The cluster will forget node %s.", args[0]); err != nil {
+				return err
+			}
+			return c.Ask(func(ctx context.Context, a admin.Admin) error {
+				if err := a.RemoveNode(ctx, args[0]); err != nil {
+					return err
+				}
+				return c.Done("node %s is removed", args[0])
+			})
+		})
+	for _, cmd := range []*cobra.Command{drain, decommission, back, remove} {
 		cmd.ValidArgsFunction = s.CompleteNode
 	}
 	all := s.Command(cli.GroupJobs, "jobs", "list long operations, running and recently finished", func(c *cli.Call, _ []string) error {
@@ -86,7 +98,7 @@ func JobCommands(s *cli.Shell) []*cobra.Command {
 		return completeJob(s, arg0, args, arg2)
 	}
 	return []*cobra.Command{
-		drain, decommission, back, clustercmd.DiscardUnknownTableCommand(s), upgradeCommand(s), finalizeCommand(s), balance, cli.Note(all, cli.NoteWatch), cli.Note(one, cli.NoteWatch),
+		drain, decommission, back, cli.Note(remove, cli.NoteDanger), clustercmd.DiscardUnknownTableCommand(s), upgradeCommand(s), finalizeCommand(s), balance, cli.Note(all, cli.NoteWatch), cli.Note(one, cli.NoteWatch),
 		controlCommand(s, "pause", "pause a job; moves in progress finish"),
 		controlCommand(s, "resume", "resume a paused job"),
 		controlCommand(s, "cancel", "cancel a job; replicas it has moved stay where they are"),

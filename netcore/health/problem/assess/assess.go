@@ -89,6 +89,7 @@ func (a *Assessor) Assess(now time.Time, c *Cluster) *proto.Health {
 		r.add(problem.NoReplicaServers.New("", "the cluster has no replica server"))
 	}
 	r.identity(c.Identity)
+	r.settings(c)
 	for i := range c.Jobs {
 		r.job(&c.Jobs[i])
 	}
@@ -169,6 +170,30 @@ func (r *round) metas(c *Cluster) {
 		p.Remedy = "All meta servers are running. Check their disks and the network between them."
 	}
 	r.add(p)
+}
+
+// settings compares each key among the servers that report it.
+func (r *round) settings(c *Cluster) {
+	byKey := map[string]problem.Values{}
+	collect := func(address string, settings map[string]string) {
+		for key, value := range settings {
+			if byKey[key] == nil {
+				byKey[key] = problem.Values{}
+			}
+			byKey[key].Add(value, address)
+		}
+	}
+	for _, m := range c.Metas {
+		collect(m.Address, m.Settings)
+	}
+	for i := range c.Servers {
+		collect(c.Servers[i].Address, c.Servers[i].Settings)
+	}
+	for key, values := range byKey {
+		if p, differ := values.Problem(key); differ {
+			r.add(p)
+		}
+	}
 }
 
 func isDiskProblem(p proto.Problem) bool {

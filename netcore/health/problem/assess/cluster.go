@@ -26,6 +26,7 @@ type Meta struct {
 	Fault       string // why it takes no part in the group; empty if it does
 	Unreachable bool
 	Problems    []proto.Problem
+	Settings    map[string]string // on which servers must agree, by key
 }
 
 // Server is a replica server.
@@ -43,6 +44,8 @@ type Server struct {
 	Outdated bool
 	// Roles has its current role in each partition that Problems name, by their subject.
 	Roles map[string]Role
+	// Settings are those on which servers must agree, by key.
+	Settings map[string]string
 }
 
 // Role is the part of a server in the current configuration of a partition.

@@ -140,7 +140,7 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 	clear(l.unanswered)
 	l.Logger.Info("connected to the meta leader", zap.String("meta", l.address), zap.Int("tables", len(ack.Apps)), zap.Int("partitions", len(ack.Partitions)))
 	l.assign(&proto.Assignments{Apps: ack.Apps, Partitions: ack.Partitions, Nodes: ack.Nodes, Settings: ack.Settings, Access: ack.Access,
-		Cluster: ack.Cluster, ClusterVersion: ack.ClusterVersion}, true)
+		Cluster: ack.Cluster, ClusterVersion: ack.ClusterVersion, Databases: ack.Databases}, true)
 	l.learnMetas(ack.Metas)
 	// Its vote may complete a majority, and the other servers need its Redis address.
 	if l.time.unsettled || l.Redis != nil && l.Redis() != nil {
@@ -162,6 +162,9 @@ func (l *Link) assign(a *proto.Assignments, complete bool) {
 	}
 	if len(dropped) > 0 {
 		l.server.Dropped(dropped)
+	}
+	if complete || len(a.Databases) > 0 {
+		l.server.SetDatabases(a.Databases)
 	}
 	l.server.Assign(a, complete)
 }

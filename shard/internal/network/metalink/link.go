@@ -31,6 +31,11 @@ import (
 type Server interface {
 	// Describe passes the server's Hello to done, on the same loop.
 	Describe(done func(*proto.NodeHello))
+	// Configured returns NodeHello.Settings and NodeHello.Databases.
+	Configured() (settings map[string]string, databases []string)
+	// SetDatabases passes the cluster's Redis databases, right before Assign. An empty list confirms
+	// the one in use.
+	SetDatabases(tables []string)
 	// Status passes a report on the server's disks and replicas to done. Unless sizes is set, the
 	// store sizes, which are slowest to collect, may be stale.
 	Status(sizes bool, done func(*proto.NodeStatusReport))
@@ -281,6 +286,7 @@ func (l *Link) opened(s *loop.Session) {
 		if epoch == l.epoch && !l.ref.IsZero() {
 			hello.Cluster, hello.ClusterName, hello.Duplicate = l.Cluster(), l.ClusterName, l.clone
 			hello.ClusterVersion, hello.MaxClusterVersion = l.ClusterVersion(), clusterversion.Latest
+			hello.Settings, hello.Databases = l.server.Configured()
 			l.send(proto.PeerHello, hello)
 			l.expectAnswer()
 		}

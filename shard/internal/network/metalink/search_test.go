@@ -99,6 +99,8 @@ func (emptyServer) Describe(done func(*proto.NodeHello))       { done(&proto.Nod
 func (emptyServer) Status(bool, func(*proto.NodeStatusReport)) {}
 func (emptyServer) Assign(*proto.Assignments, bool)            {}
 func (emptyServer) MetasNamed(bool)                            {}
+func (emptyServer) Configured() (map[string]string, []string)  { return nil, nil }
+func (emptyServer) SetDatabases([]string)                      {}
 
 // outboundOnly is a loop's handler without a listener.
 type outboundOnly struct{ loop.Sink }

@@ -20,14 +20,15 @@ type List func(context.Context) ([]string, error)
 // Catalog caches which databases exist. It queries only on demand, so a server whose clients use
 // only listed tables and no INFO sends nothing. It is safe for concurrent use.
 type Catalog struct {
-	numbering Numbering
-	list      List
-	life      context.Context
+	list List
+	life context.Context
 
-	mu      sync.Mutex
-	tables  []string
-	asked   time.Time // when the query behind tables began
-	waiting time.Time // since when a listing is wanted; zero if none is
+	mu        sync.Mutex
+	numbering Numbering
+	numbered  []string  // the latest answer
+	tables    []string  // numbering.Among(numbered)
+	asked     time.Time // when the query behind tables began
+	waiting   time.Time // since when a listing is wanted; zero if none is
 	// The number of the latest query that has begun, has succeeded, and is wanted.
 	begun, answered, wanted Ticket
 	running                 bool
@@ -52,6 +53,13 @@ func (l Listing) Has(number int) bool { return number < len(l.Tables) && l.Table
 // NewCatalog returns a catalog that queries until life ends.
 func NewCatalog(life context.Context, n Numbering, list List) *Catalog {
 	return &Catalog{numbering: n, list: list, life: life, tables: n}
+}
+
+// SetNumbering replaces the listed tables.
+func (c *Catalog) SetNumbering(n Numbering) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.numbering, c.tables = n, n.Among(c.numbered)
 }
 
 // Listing returns the latest listing, and starts a query if that is not recent.
@@ -128,6 +136,7 @@ func (c *Catalog) query(ticket Ticket) (answered bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.numbered = names
 	c.tables, c.asked, c.answered, c.waiting = c.numbering.Among(names), began, ticket, time.Time{}
 	if c.wanted > ticket {
 		c.waiting = time.Now()

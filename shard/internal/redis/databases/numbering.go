@@ -1,6 +1,6 @@
-// Package databases gives tables their Redis database numbers. The tables of redis.tables come
-// first, and any later number N is reserved for the table dbN, which takes it with the setting
-// redis.numbered.
+// Package databases gives tables their Redis database numbers. The tables of the cluster's list
+// come first, and any later number N is reserved for the table dbN, which takes it with the
+// setting redis.numbered.
 //
 // A number thus follows a name, as grants do. Names are unique, only a user who may create dbN can
 // fill the number, and a merge or restore that keeps the name keeps the number. The package knows
@@ -20,7 +20,7 @@ const (
 	Limit = 256
 )
 
-// Numbering is the list in redis.tables, extended by the naming rule. It knows only names: a table
+// Numbering is the list of databases, extended by the naming rule. It knows only names: a table
 // need neither exist nor have redis.numbered.
 type Numbering []string
 

@@ -7,9 +7,16 @@ import (
 	"pegasus/shard/internal/redis/databases"
 )
 
-// Databases are the tables of redis.tables. The channels of keyspace notifications have the
+// Databases are the listed tables. The channels of keyspace notifications have the
 // number of their table, or else its name.
 type Databases []string
+
+func (h *Hub) databases() Databases {
+	if h.Databases == nil {
+		return nil
+	}
+	return Databases(h.Databases())
+}
 
 func (d Databases) number(table string, numbered bool) string {
 	if i, ok := databases.Numbering(d).Number(table); ok && (numbered || i < len(d)) {

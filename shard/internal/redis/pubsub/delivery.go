@@ -34,7 +34,7 @@ type delivery struct {
 func newDelivery(h *Hub, r *Request, result *Result) *delivery {
 	result.Counts = make([]int64, len(r.Events))
 	table := access.Table{Name: r.Table, Allowed: r.Allowed, Original: r.Original}
-	return &delivery{table: table, db: h.Databases.number(r.Table, r.Numbered), events: r.Events}
+	return &delivery{table: table, db: h.databases().number(r.Table, r.Numbered), events: r.Events}
 }
 
 func (d *delivery) advance(h *Hub, result *Result, steps *int) progress {
@@ -66,7 +66,7 @@ func (d *delivery) begin(h *Hub, steps *int) {
 	d.waitsSince = 0
 	*steps -= sendSteps + len(d.channel)/bytesPerStep
 	switch {
-	case h.Databases.Forged(d.channel, d.table.Name):
+	case h.databases().Forged(d.channel, d.table.Name):
 	case e.Kind == redis.ShardPublished:
 		d.address(h, ShardChannel, string(d.channel))
 	default:

@@ -15,6 +15,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/access"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/databases"
 	"pegasus/shard/internal/redis/inspect"
 )
 
@@ -202,8 +203,8 @@ func (s *subscribers) list() []*Subscriber {
 // Hub holds the subscriptions of an event loop. The zero value is ready once Loop is set.
 type Hub struct {
 	Loop      Loop
-	Memory    *membudget.Budget // nil means no limit
-	Databases Databases
+	Memory    *membudget.Budget          // nil means no limit
+	Databases func() databases.Numbering // the list in force; the first subscriber sets it
 
 	subscribers [kinds]map[string]*subscribers
 	patterns    []string // nil after a change

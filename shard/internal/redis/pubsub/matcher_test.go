@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/databases"
 )
 
 // testHub is a hub on a loop that the test steps by hand.
@@ -21,9 +22,9 @@ type testHub struct {
 	account *fairshare.Account // of all tables
 }
 
-func newTestHub(databases ...string) *testHub {
+func newTestHub(tables ...string) *testHub {
 	h := &testHub{now: 1, account: fairshare.NewLedger(new(fairshare.Activity)).Account(1)}
-	h.Loop, h.Databases = h, databases
+	h.Loop, h.Databases = h, func() databases.Numbering { return tables }
 	return h
 }
 
