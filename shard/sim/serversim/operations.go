@@ -27,6 +27,7 @@ var allOperations = []func(*operator){
 }
 
 func startOperations(w *world) {
+	defer startAdministration(w)
 	if len(w.operations) == 0 {
 		return
 	}
