@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -89,6 +91,29 @@ func (a Admin) BackupStatus(ctx context.Context, table int32, id int64) (*proto.
 func (a Admin) Restore(ctx context.Context, r *proto.RestoreRequest) (int32, error) {
 	resp, err := meta[proto.CreateAppResponse](ctx, a, proto.CodeCMStartRestore, r)
 	return resp.AppID, err
+}
+
+// CheckRestore makes the checks of Restore without starting it. With a meta leader before release
+// 1.7.0, the error wraps errors.ErrUnsupported.
+func (a Admin) CheckRestore(ctx context.Context, r *proto.RestoreCheckRequest) (proto.RestoreCheck, error) {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return proto.RestoreCheck{}, err
+	}
+	answer, err := a.leaderQuery(ctx, "restore.check", string(text))
+	if isUnknownCommand(err) {
+		err = failure{errors.ErrUnsupported, "the meta leader runs a release before 1.7.0, which cannot check a restore"}
+	}
+	if err != nil {
+		return proto.RestoreCheck{}, err
+	}
+	return answer.Check, nil
+}
+
+// RestoreUsers adds the users and grants of a whole-cluster backup that the cluster lacks.
+func (a Admin) RestoreUsers(ctx context.Context, b *proto.BackupView) error {
+	_, err := a.leaderCommand(ctx, "restore.users", b.Provider, b.Root, strconv.FormatInt(b.ID, 10))
+	return err
 }
 
 // RestoreStatus returns the restore progress of each partition of a table.

@@ -33,6 +33,7 @@ type leaderAnswer struct {
 
 	Backups []proto.BackupView     `json:"backups"`
 	Cluster *proto.BackedUpCluster `json:"cluster"`
+	Check   proto.RestoreCheck     `json:"check"`
 
 	ClusterID int32              `json:"cluster_id"`
 	Clusters  map[string]Cluster `json:"clusters"`

@@ -53,8 +53,7 @@ func (c *Core) taskDone(now Now, e TaskDone, out *Effects) {
 	case *backup.RemoveBackup:
 		c.backups.Removed(now, do, control.TaskResult(e), out)
 	case *backup.FindTable:
-		cmd, res := c.backups.TableFound(now, do, control.TaskResult(e))
-		c.conclude(cmd, res, er.w, out)
+		c.tableFound(now, do, e, er.w, out)
 	case *backup.ListRemoteBackups:
 		c.remoteBackupsListed(e, er.w, out)
 	case *bulkload.FindLoad:

@@ -2,7 +2,9 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
+	"pegasus/metasvc/core/acl"
 	"pegasus/metasvc/core/backup"
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
@@ -14,6 +16,8 @@ func init() {
 	ownProposes(judgedBy((*Core).Backups, (*backup.Controller).RemoveBackup))
 	reportsProblems(func(c *Core, _ Now) []proto.Problem { return c.backups.Gaps() })
 	ownWrites(decidedBy((*Core).Backups, (*backup.Controller).ListRemote)).reads = true
+	ownWrites(decidedBy((*Core).Backups, (*backup.Controller).CheckRestore)).reads = true
+	ownWrites(decidedBy((*Core).Backups, (*backup.Controller).RestoreUsers))
 	writes(proto.CodeCMStartBackupApp, func(r *proto.StartBackupAppRequest) subjects { return numbered(r.AppID) },
 		decidedBy((*Core).Backups, (*backup.Controller).StartBackupApp), func(a *proto.StartBackupAppResponse, o outcome) {
 			a.Err, a.HintMessage = o.Err, o.Hint
@@ -60,7 +64,37 @@ func (c *Core) remoteBackupsListed(e TaskDone, w waiter, out *Effects) {
 		c.answerResult(w, state.Result{Err: e.Err, Hint: e.Hint}, out)
 		return
 	}
+	if e.Cluster != nil {
+		add, items := acl.PlanRestore(c.st, e.Access)
+		if _, restores := w.args.(*backup.RestoreUsersRequest); restores {
+			c.restoreUsers(add, w, out)
+			return
+		}
+		e.Cluster.Items = append(e.Cluster.Items, slices.Concat(items, c.backups.UnrestorablePolicies(e.Cluster.Policies))...)
+		if add != nil {
+			e.Cluster.Problem = add.Try(c.st).Hint
+		}
+	}
 	out.Reply = append(out.Reply, Reply{Token: w.token, Body: &AdminResponse{Backups: e.Found, Cluster: e.Cluster}})
+}
+
+func (c *Core) restoreUsers(add *state.AddAccess, w waiter, out *Effects) {
+	if add == nil {
+		c.answerResult(w, state.Result{}, out)
+		return
+	}
+	c.propose(add, w, out)
+}
+
+// tableFound creates the table of a restore, or answers the check of one.
+func (c *Core) tableFound(now Now, do *backup.FindTable, e TaskDone, w waiter, out *Effects) {
+	if r, checks := w.args.(*proto.RestoreCheckRequest); checks {
+		check := c.backups.RestoreChecked(now, r, do, control.TaskResult(e))
+		out.Reply = append(out.Reply, Reply{Token: w.token, Body: &AdminResponse{Check: check}})
+		return
+	}
+	cmd, res := c.backups.TableFound(now, do, control.TaskResult(e))
+	c.conclude(cmd, res, w, out)
 }
 
 // restoreReported extends the guardian's deadline while a future primary restores its partition.

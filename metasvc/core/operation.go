@@ -129,7 +129,8 @@ type AdminResponse struct {
 
 	Backups []proto.BackupView
 	Cluster *proto.BackedUpCluster
-	Access  *access.Snapshot `json:",omitempty"` // must not be changed
+	Check   *proto.RestoreCheck `json:",omitempty"`
+	Access  *access.Snapshot    `json:",omitempty"` // must not be changed
 
 	Version  *proto.VersionStatus   `json:",omitempty"`
 	Identity *proto.ClusterIdentity `json:",omitempty"`

@@ -2,6 +2,9 @@ package state
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"pegasus/netcore/proto"
 )
@@ -53,4 +56,35 @@ func (s *State) dropHalfRestored(app int32, now int64, d *Delta) {
 	if a := s.App(app); a != nil && a.Available() {
 		s.do(&DropApp{Request: proto.DropAppRequest{AppName: a.Info.AppName}, Now: now, ExpireAt: now + halfRestoredSeconds}, d)
 	}
+}
+
+// Unrestorable lists the parts of a backed-up state that an operator has to set up again, because
+// they refer to other systems or to the old servers and table IDs.
+func (s *State) Unrestorable() []proto.RestoreItem {
+	items := []proto.RestoreItem{}
+	omit := func(kind, name, advice string) {
+		items = append(items, proto.RestoreItem{Kind: kind, Name: name, Omitted: advice})
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.options)) {
+		if name, ok := strings.CutPrefix(key, OptRemoteCluster); ok {
+			omit("remote cluster", name, "register it again with `add_cluster`")
+		} else if key == OptClusterID || key == OptIgnoredApps || key == OptBlackList {
+			omit("option", key, fmt.Sprintf("its value %q applies to the old cluster", s.options[key]))
+		}
+	}
+	for _, a := range s.apps {
+		if !a.Available() {
+			continue
+		}
+		for _, d := range a.Duplications {
+			omit("duplication", fmt.Sprintf("%s to %s", a.Info.AppName, d.Remote), "start it again with `add_dup`")
+		}
+		if a.Shared {
+			omit("duplication", a.Info.AppName+" from another cluster", "point the other cluster at this one")
+		}
+	}
+	if s.Access().Ranger != nil {
+		omit("Ranger policies", s.Access().Ranger.Source, "they apply once the meta servers are configured for Ranger")
+	}
+	return items
 }

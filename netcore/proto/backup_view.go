@@ -35,6 +35,50 @@ const (
 type BackedUpCluster struct {
 	Options  map[string]string `json:"options"` // that were set by remote commands
 	Policies []BackupPolicy    `json:"policies"`
+	// Items are the users, the grants, and whatever a restore cannot bring back. Servers before
+	// release 1.7.0 send none.
+	Items []RestoreItem `json:"items"`
+	// Problem says why a restore into this cluster would fail, or is empty.
+	Problem string `json:"problem,omitempty"`
+}
+
+// RestoreItem is a part of a backed-up cluster, and what a restore into this cluster does with it.
+// It never has a password hash.
+type RestoreItem struct {
+	Kind string `json:"kind"` // such as "user", "grant" or "duplication"
+	Name string `json:"name"`
+	// Exists says that this cluster has the item already.
+	Exists bool `json:"exists,omitempty"`
+	// Omitted says why the item is not restored, or is empty.
+	Omitted string `json:"omitted,omitempty"`
+}
+
+// RestoreCheckRequest asks whether a restore could start, in JSON.
+type RestoreCheckRequest struct {
+	Restore RestoreRequest `json:"restore"`
+	// Partitions and Replicas count those of the tables that are restored together with this one.
+	Partitions int `json:"partitions"`
+	Replicas   int `json:"replicas"`
+	// WithCluster also checks the permission to restore users, options and backup policies.
+	WithCluster bool `json:"with_cluster"`
+}
+
+// RestoreCheck answers a RestoreCheckRequest, in JSON.
+type RestoreCheck struct {
+	// Problem says why the restore would be refused, or is empty. NameTaken marks the problem that
+	// a table has the new name, which is reported only for a usable backup.
+	Problem   string `json:"problem"`
+	NameTaken bool   `json:"name_taken"`
+	// Earlier is the last moment before the requested one that the problem does not rule out, in
+	// Unix microseconds, or 0.
+	Earlier int64 `json:"earlier"`
+	// Backup is the ID of the backup that the restore would read, and Created the creation of its
+	// table in Unix seconds. They are 0 if the backup is not usable.
+	Backup  int64 `json:"backup"`
+	Created int64 `json:"created"`
+	// Partitions and Replicas count those of the new table.
+	Partitions int `json:"partitions"`
+	Replicas   int `json:"replicas"`
 }
 
 // BackupPolicy is a backup policy as it was when the cluster was backed up.

@@ -159,6 +159,21 @@ func TestReplay(t *testing.T) {
 	}
 }
 
+func TestLastBeforeIsTheLastRestorableTime(t *testing.T) {
+	s := &memory{files: map[string][]byte{}}
+	put(t, s, chain(1), 1, 100, at(120))
+	put(t, s, chain(240), 240, 300, at(300))
+	for base, until := range map[proto.Decree]time.Time{60: at(250), 250: at(400)} { // after a gap, and after the end
+		_, err := replay(t, s, base, until)
+		last := time.UnixMicro(LastBefore(err))
+		_, atLast := replay(t, s, base, last)
+		_, after := replay(t, s, base, last.Add(time.Microsecond))
+		if atLast != nil || after == nil {
+			t.Errorf("from %d: at %v: %v; after it: %v", base, last, atLast, after)
+		}
+	}
+}
+
 // Where a stale replica was made primary by force, decrees come again with other content. A backup
 // from before belongs to the history that has ended, whatever its decree.
 func TestTwoHistories(t *testing.T) {

@@ -38,6 +38,36 @@ func (e *endError) Error() string {
 
 func (e *endError) Unwrap() error { return ErrNotYet }
 
+// gapError is ErrInterrupted for a time between two chains.
+type gapError struct {
+	gpid             proto.GPID
+	reached, resumed int64
+}
+
+func (e *gapError) Error() string {
+	return fmt.Sprintf("%v: nothing is archived of partition %v from %s to %s; a later backup closes the gap",
+		ErrInterrupted, e.gpid, micros(e.reached), micros(e.resumed))
+}
+
+func (e *gapError) Unwrap() error { return ErrInterrupted }
+
+// LastBefore returns the last time before the requested one that the cause of err does not rule
+// out, in microseconds since 1970. It returns 0 if err names no such time.
+func LastBefore(err error) int64 {
+	var end *endError
+	var gap *gapError
+	var inexact *inexactError
+	switch {
+	case errors.As(err, &end):
+		return end.reached + 1 // a restore includes the timestamps below its time
+	case errors.As(err, &gap):
+		return gap.reached + 1
+	case errors.As(err, &inexact):
+		return inexact.From
+	}
+	return 0
+}
+
 // Base is the checkpoint that a replay continues.
 type Base struct {
 	Decree proto.Decree
@@ -109,8 +139,7 @@ func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end, n
 	case later && (len(found) == 0 || found[len(found)-1].Last <= from.Decree): // nothing was written in the gap
 		return r, nil
 	case at < len(chains)-1:
-		return route{}, fmt.Errorf("%w: nothing is archived of partition %v from %s to %s; a later backup closes the gap",
-			ErrInterrupted, p.GPID, micros(reached), micros(chains[at+1].Begun))
+		return route{}, &gapError{p.GPID, reached, chains[at+1].Begun}
 	}
 	return route{}, &endError{p.GPID, reached}
 }

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -21,6 +22,18 @@ type ListRemoteRequest struct {
 	Known map[int64]int64
 	// Claimant is this cluster.
 	Claimant Claimant
+}
+
+// RestoreUsersRequest adds the missing users and grants of a cluster backup. The answer is
+// *AdminResponse.
+type RestoreUsersRequest ListRemoteRequest
+
+// RestoreUsers reads the backup of a RestoreUsersRequest.
+func (c *Controller) RestoreUsers(now control.Now, r *RestoreUsersRequest) control.Decision {
+	if err := clusterversion.Require(c.State().ClusterVersion(), clusterversion.BackedUpUsers, "restoring users"); err != nil {
+		return control.Reject(proto.ErrNotImplemented, "%v", err)
+	}
+	return c.ListRemote(now, (*ListRemoteRequest)(r))
 }
 
 // ListRemoteBackups is the asynchronous task that answers a LookRequest.
@@ -40,6 +53,19 @@ func (c *Controller) ListRemote(_ control.Now, r *ListRemoteRequest) control.Dec
 		}
 		return control.Decision{Task: do}
 	}
+}
+
+// UnrestorablePolicies lists the backed-up policies that this cluster would refuse.
+func (c *Controller) UnrestorablePolicies(policies []proto.BackupPolicy) (items []proto.RestoreItem) {
+	for _, p := range policies {
+		switch {
+		case c.opt.Disabled:
+			items = append(items, proto.RestoreItem{Kind: "policy", Name: p.Name, Omitted: hintBackupOff})
+		case !c.HasProvider(p.Provider):
+			items = append(items, proto.RestoreItem{Kind: "policy", Name: p.Name, Omitted: c.UnknownProvider(p.Provider)})
+		}
+	}
+	return items
 }
 
 func (c *Controller) UnknownProvider(name string) string {

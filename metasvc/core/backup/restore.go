@@ -57,6 +57,40 @@ func (c *Controller) StartRestore(_ control.Now, r *proto.RestoreRequest) contro
 	}
 }
 
+// CheckRestore makes the checks of StartRestore and TableFound, but creates no table.
+func (c *Controller) CheckRestore(now control.Now, r *proto.RestoreCheckRequest) control.Decision {
+	return c.StartRestore(now, &r.Restore)
+}
+
+// RestoreChecked answers CheckRestore once the backup has been read.
+func (c *Controller) RestoreChecked(now control.Now, r *proto.RestoreCheckRequest, do *FindTable, e control.TaskResult) *proto.RestoreCheck {
+	check := &proto.RestoreCheck{Earlier: e.Earlier}
+	if e.Err == proto.ErrOK {
+		check.Backup, check.Created = e.Backup, e.App.CreateSecond
+		check.NameTaken = c.State().AppByName(cmp.Or(r.Restore.NewAppName, r.Restore.AppName)) != nil
+	}
+	cmd, res := c.TableFound(now, do, e)
+	if restore, ok := cmd.(*state.RestoreApp); ok {
+		o := &restore.Create.Request.Options
+		check.Partitions, check.Replicas = int(o.PartitionCount), int(o.PartitionCount)*int(o.ReplicaCount)
+		if lacks := c.lacksRoom(r.Partitions+check.Partitions, r.Replicas+check.Replicas); lacks != "" {
+			res = state.Result{Err: proto.ErrCapacityExceeded, Hint: lacks}
+		}
+	}
+	if res.Err != proto.ErrOK {
+		check.Problem = cmp.Or(res.Hint, res.Err.String())
+	}
+	return check
+}
+
+// lacksRoom returns why the cluster cannot take more partitions and replicas, or "".
+func (c *Controller) lacksRoom(partitions, replicas int) string {
+	if c.State().PartitionCount()+partitions > state.MaxPartitions {
+		return "the cluster would have too many partitions"
+	}
+	return c.LacksFiles(replicas)
+}
+
 // TableFound returns the command that creates the table found in a backup.
 func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskResult) (state.Body, state.Result) {
 	r := &do.Request
@@ -72,7 +106,7 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 		more.PartitionCount = cmp.Or(e.Partitions, e.App.PartitionCount)
 	}
 	count := more.PartitionCount
-	lacks := c.LacksFiles(int(count) * int(e.App.MaxReplicaCount))
+	lacks := c.lacksRoom(int(count), int(count)*int(e.App.MaxReplicaCount))
 	switch {
 	case e.Err != proto.ErrOK:
 		return control.Refuse(e.Err, "%s", e.Hint)
@@ -84,8 +118,6 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 		return control.Refuse(proto.ErrInvalidParameters, "%s", control.CheckNewName(name))
 	case count <= 0 || count > state.MaxAppPartitions || len(name) > state.MaxNameLen:
 		return control.Refuse(proto.ErrInvalidParameters, "a table of %d partitions", count)
-	case c.State().PartitionCount()+int(count) > state.MaxPartitions:
-		return control.Refuse(proto.ErrCapacityExceeded, "the cluster would have too many partitions")
 	case lacks != "":
 		return control.Refuse(proto.ErrCapacityExceeded, "%s", lacks)
 	case c.Level() <= proto.LevelFreezed:

@@ -36,3 +36,18 @@ func TestRestoreOfSpreadTableNeedsItsClusterVersion(t *testing.T) {
 		t.Errorf("after the gate: %+v, %+v", cmd, res)
 	}
 }
+
+func TestRestoreCheckCountsTheOtherTablesOfThePlan(t *testing.T) {
+	c := New(admittingLeader{st: state.New()}, &Options{}, 1, 3, 0, nil)
+	found := control.TaskResult{Backup: 7, App: proto.AppInfo{AppName: "t", AppID: 1, PartitionCount: 4, MaxReplicaCount: 3}}
+	check := func(others int) *proto.RestoreCheck {
+		r := &proto.RestoreCheckRequest{Restore: proto.RestoreRequest{AppName: "t", AppID: 1}, Partitions: others}
+		return c.RestoreChecked(control.Now{}, r, &FindTable{Request: r.Restore}, found)
+	}
+	if got := check(state.MaxPartitions - 4); *got != (proto.RestoreCheck{Backup: 7, Partitions: 4, Replicas: 12}) {
+		t.Errorf("with room: %+v", got)
+	}
+	if got := check(state.MaxPartitions - 3); !strings.Contains(got.Problem, "too many partitions") {
+		t.Errorf("without room: %+v", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/internal/balance"
+	"pegasus/netcore/access"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
@@ -95,6 +96,7 @@ type TaskResult struct {
 	LeftOut []int32                // CompleteBackup: tables of Gone that the backup lacks
 	Found   []proto.BackupView     // ListRemoteBackups, without an ID
 	Cluster *proto.BackedUpCluster // ListRemoteBackups, with one
+	Access  *access.Snapshot       // the users and grants of Cluster
 	App     proto.AppInfo          // FindTable: the table's description; FindLoad: its ID and partition count
 	// Backup and Policy say where FindTable found the table. The request need not name the backup,
 	// and Policy is empty unless a server before 2.2 made the backup.
@@ -109,6 +111,7 @@ type TaskResult struct {
 	Partitions int32
 	Replaced   bool
 	Copy       string
+	Earlier    int64          // with an error of FindTable; see proto.RestoreCheck
 	Moves      []balance.Move // PlanMoves
 	// Digests are those of the file lists that FindLoad has read, by partition.
 	Digests []int64

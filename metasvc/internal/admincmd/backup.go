@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"pegasus/metasvc/core"
 	backupctl "pegasus/metasvc/core/backup"
+	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/proto"
 )
 
@@ -17,13 +19,38 @@ import (
 var backupCommands = []command{
 	asking("backup", changing, "Start a backup of some tables, or of all tables (*) and the state of the cluster", "<provider> <table,...|*> [path=PATH] [incremental=yes|no] [table=NAME ...]", backupAsked, backupBegun),
 	asking("backup.list", seeing, "List the backups that the cluster knows, or those in a directory of a provider", "[provider] [root]", backupsAsked, backupsText),
-	asking("backup.cluster", seeing, "Show the options and backup policies in a backup of the whole cluster", "<provider> <root> <id>", clusterAsked, func(r *core.AdminResponse) any {
+	asking("backup.cluster", seeing, "Show the options, backup policies, user names and grants in a backup of the whole cluster", "<provider> <root> <id>", clusterAsked, func(r *core.AdminResponse) any {
 		return clusterText{"ok", r.Cluster}
 	}),
+	asking("restore.users", changing, "Add the missing users and grants from a backup of the whole cluster", "<provider> <root> <id>", usersAsked, JustDone),
 	asking("backup.remove", changing, "Delete a backup at its provider, except for files that other backups need", "<id>",
 		withID("the ID of a backup", func(id int64) any { return &backupctl.RemoveRequest{ID: id} }), JustDone),
 	asking("backup.policy.remove", changing, "Remove a backup policy; its backups stay", "<name>",
 		withOne("the name of a backup policy", func(name string) any { return &backupctl.RemovePolicyRequest{Name: name} }), JustDone),
+}
+
+var restoreCheckCommand = command{"restore.check", known, "Check a restore without starting it; needs the permissions of that restore", "<request as JSON>", nil}
+
+// checkRestore authorizes the check like the restore, so that it also finds a missing permission.
+func (s *Commands) checkRestore(by *server.Caller, args []string, reply func(string)) {
+	var r proto.RestoreCheckRequest
+	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &r) != nil {
+		reply(server.Failure("%v: want a restore request as JSON", errArguments))
+		return
+	}
+	if res := s.AuthorizeRestore(by, &r); res.Err != proto.ErrOK {
+		reply(server.Failure("%v: %s", res.Err, res.Hint))
+		return
+	}
+	s.Ask(&r, reply, func(r *core.AdminResponse) any { return map[string]any{"error": "ok", "check": r.Check} })
+}
+
+func usersAsked(s *Commands, args []string) (any, error) {
+	r, err := clusterAsked(s, args)
+	if err != nil {
+		return nil, err
+	}
+	return (*backupctl.RestoreUsersRequest)(r.(*backupctl.ListRemoteRequest)), nil
 }
 
 func backupsAsked(s *Commands, args []string) (any, error) {

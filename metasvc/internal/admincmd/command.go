@@ -24,7 +24,7 @@ type command struct {
 	Need  needs
 	help  string // what it does
 	usage string // its arguments
-	// Run is nil for whoami and replaceCommand, which need the caller.
+	// Run is nil for whoami, replaceCommand and restoreCheckCommand, which need the caller.
 	Run func(s *Commands, args []string, reply func(string))
 }
 
@@ -67,7 +67,7 @@ func init() {
 		command{"server-info", seeing, "Query server information", "", (*Commands).cmdInfo},
 		command{"version", seeing, "Show the version of the server", "", (*Commands).cmdVersion},
 	)
-	register(diagnosticsCommand, replaceCommand)
+	register(diagnosticsCommand, replaceCommand, restoreCheckCommand)
 	register(optionCommands...)
 	register(clusterCommands...)
 	register(jobCommands...)
@@ -113,6 +113,10 @@ func (s *Commands) HandleCommand(by *server.Caller, id proto.RequestID, c *proto
 	}
 	if name == replaceCommand.name {
 		s.replaceTable(by, c.Arguments, reply)
+		return
+	}
+	if name == restoreCheckCommand.name {
+		s.checkRestore(by, c.Arguments, reply)
 		return
 	}
 	if cmd.Run == nil {

@@ -278,6 +278,7 @@ func (e *Worker) Find(d *backupctl.FindTable) (out core.TaskDone, err error) {
 	t := backup.Table{Place: backup.Place{Root: history.Root, Policy: r.PolicyName, ID: r.TimeStamp}, Name: r.AppName, ID: r.AppID}
 	if r.More != nil && r.More.Time != 0 {
 		if t, err = e.base(store, t, time.UnixMicro(r.More.Time), &out); err != nil || out.Copy != "" {
+			out.Earlier = archive.LastBefore(err)
 			return out, explainArchiveEnd(err, d.Dropped, isOwn(history, d.Claimant))
 		}
 	} else if r.TimeStamp == 0 {
@@ -376,8 +377,13 @@ func (e *Worker) look(r *backupctl.ListRemoteRequest) (out core.TaskDone, err er
 		return out, err
 	}
 	if r.ID != 0 {
-		out.Cluster, err = e.readClusterState(store, backup.Place{Root: r.Root, ID: r.ID})
-		return out, err
+		st, err := e.readClusterState(store, backup.Place{Root: r.Root, ID: r.ID})
+		if err != nil {
+			return out, err
+		}
+		out.Cluster, out.Access = st.BackedUp(), st.Access()
+		out.Cluster.Items = st.Unrestorable()
+		return out, nil
 	}
 	histories, err := backup.Histories(e.Ctx, store, r.Root)
 	if err != nil {
@@ -466,7 +472,7 @@ func (e *Worker) view(store objstore.Store, provider string, b *backup.Backup, v
 	return err
 }
 
-func (e *Worker) readClusterState(store objstore.Store, at backup.Place) (*proto.BackedUpCluster, error) {
+func (e *Worker) readClusterState(store objstore.Store, at backup.Place) (*state.State, error) {
 	r, info, err := store.Read(e.Ctx, at.MetaState())
 	if err != nil {
 		return nil, err
@@ -485,7 +491,7 @@ func (e *Worker) readClusterState(store objstore.Store, at backup.Place) (*proto
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", at.MetaState(), objstore.ErrCorrupt, err)
 	}
-	return st.BackedUp(), nil
+	return st, nil
 }
 
 // ProviderOf returns the provider that a task uses.

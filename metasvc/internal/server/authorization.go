@@ -76,6 +76,14 @@ func (s *Server) authorize(v *Caller, code proto.Code, args any) state.Result {
 	return s.Core.ACL().Confine(args)
 }
 
+// AuthorizeRestore returns the refusal that a restore would get, with ErrOK if there is none.
+func (s *Server) AuthorizeRestore(v *Caller, r *proto.RestoreCheckRequest) state.Result {
+	if r.WithCluster && !s.May(v, ToChange, nil) {
+		return state.Result{Err: proto.ErrACLDeny, Hint: s.Refusal(v, proto.CodeCMStartRestore.String(), "", ToChange)}
+	}
+	return s.authorize(v, proto.CodeCMStartRestore, &r.Restore)
+}
+
 // Refusal counts and audits a denied request, and returns a message that names the missing
 // permission.
 func (s *Server) Refusal(v *Caller, action, target string, n proto.Need) string {
