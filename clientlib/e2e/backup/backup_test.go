@@ -36,15 +36,16 @@ func TestBackupPage(t *testing.T) {
 		t.Fatal("the page does not say when the cluster is gone")
 	}
 	w.Script(t, "the whole cluster", before)
-	w.Script(t, "a newer backup, of one table", "pegasus-shell backup temp local --wait")
+	w.Script(t, "a newer backup, of one table", "pegasus-shell -t temp set user2 name Grace\npegasus-shell backup temp local --wait")
 	provider := fmt.Sprintf("[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", filepath.Join(w.Cluster.Dir, "backups"))
 	anew := fixture.Start(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider})
-	// Without the first lines, which drop the conflicting tables, the restore skips those tables.
+	// Without the first lines, which drop the conflicting tables, the restore starts nothing.
 	out, err := anew.Try(t, after[strings.LastIndex(strings.TrimSpace(after), "\n"):])
-	if err == nil || !strings.Contains(out, "empty tables have their names: stat, temp;") {
+	if err == nil || !strings.Contains(out, "table temp: an empty table has this name") {
 		t.Errorf("the names are taken: %v\n%s", err, out)
 	}
 	anew.Script(t, "a new cluster", after)
+	anew.Succeeds(t, "pegasus-shell -t temp get user2 name", "Grace")
 	if here, there := backupSizes(t, w, ""), backupSizes(t, anew, "local onebox"); len(here) < 4 || !maps.Equal(here, there) {
 		t.Errorf("the cluster that made the backups says %v, another one %v", here, there)
 	}

@@ -89,10 +89,16 @@ func TestClustersShareBackupRoot(t *testing.T) {
 	replacement := start()
 	page := fixture.Scripts(t, "operate/backup.md")["Restore a whole cluster to a point in time"]
 	at := func(moment string) string { return strings.Replace(page, "2026-12-01T10:15:00", moment, 1) }
-	replacement.Fails(t, at(now()), "if that cluster is lost this is the last moment")
-	replacement.Fails(t, at(duringDrill), "1 tables cannot be restored to that moment")
-	replacement.Fails(t, at(beforeDrill), "other tables have their names: t;")
-	replacement.Script(t, "the rest", "pegasus-shell restore --all -b local --old_cluster_name onebox --wait")
+	replacement.Fails(t, at(now()), "if that cluster is lost this is the last moment", "--exclude unarchived --time ")
+	replacement.Fails(t, at(duringDrill), "table unarchived: ", "nothing was started")
+	if out := replacement.Succeeds(t, at("latest --exclude unarchived --dry_run")+"pegasus-shell jobs -j"); strings.Contains(out, `"restore"`) {
+		t.Errorf("a restore has started:\n%s", out)
+	}
+	replacement.Succeeds(t, at("latest --exclude unarchived"), "--exclude names it", "has a newer backup")
+	replacement.Succeeds(t, at("latest --exclude unarchived"), "exists already")
+	replacement.Fails(t, at(beforeDrill+" --exclude unarchived"), "table t: it was restored to another moment")
+	replacement.Fails(t, "pegasus-shell restore --all -b local --old_cluster_name onebox", "table t: it was restored to another moment")
+	replacement.Script(t, "the rest", "pegasus-shell restore -a unarchived -b local --wait")
 	if got := hashKeys(t, replacement, "t") + " " + hashKeys(t, replacement, "unarchived"); got != "a b c u" {
 		t.Errorf("the replacement has %q", got)
 	}
@@ -103,6 +109,7 @@ func TestClustersShareBackupRoot(t *testing.T) {
 		t.Fatalf("production is not offered:\n%s", choices)
 	}
 	restores(t, replacement, "chosen", "--time "+duringDrill+" --old_cluster_uuid "+uuid[1], "a b c")
+	restores(t, replacement, "last", "--time latest --old_cluster_uuid "+uuid[1], "a b c")
 
 	// Without its UUIDs, the history of production is one of an earlier release.
 	replacement.Script(t, "removing the UUIDs", "cd "+dir+"/onebox\nrm cluster_uuid archive/*.uuid [0-9]*/*/meta/app_uuid")

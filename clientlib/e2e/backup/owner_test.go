@@ -38,6 +38,8 @@ func TestTableOwnerBacksUpAndRestores(t *testing.T) {
 		{owner + "backup mine.a,secret local", "lacks the right", 1},
 		{owner + "backup --all local", "lacks the right", 1},
 		{owner + "restore -a secret -n mine.c", "no complete backup", 1},
+		{owner + "restore -a mine.a -n mine.c --dry_run", "[plan]", 0},
+		{owner + "restore -a mine.a -n other --dry_run", "lacks the right", 1},
 		{owner + "restore -a mine.a -n other", "lacks the right", 1},
 	} {
 		out, exit := w.Exec(t, strings.Fields(step.line), "")

@@ -302,6 +302,11 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	u.restartMetas(now, metas[0])
 	w.Succeeds(t, "pegasus-shell drop finalized --yes")
 	u.mergeAndRestore("latest", version)
+	w.Succeeds(t, `pegasus-shell grant restored read temp
+		pegasus-shell backup --all local --wait
+		pegasus-shell revoke restored read temp
+		pegasus-shell restore --all
+		pegasus-shell revoke restored read temp`)
 
 	last := w.Cluster.Named("replica2")
 	awaitStamp(t, last)

@@ -12,7 +12,6 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
-	"pegasus/clientlib/internal/shell/dupcmd"
 	"pegasus/clientlib/internal/shell/jobcmd"
 	"pegasus/clientlib/internal/shell/report"
 	"pegasus/netcore/proto"
@@ -25,16 +24,24 @@ type source struct {
 	tableID                                         int32
 	backup                                          int64
 	skip, envs                                      bool
-	whole                                           bool // prefer a backup of the whole cluster to a newer one of some tables
+	all, tablesOnly                                 bool
+	exclude                                         []string
 	partitions                                      int32
 	moment                                          string
 	until                                           time.Time // the parsed moment; zero if there is none
+	latest                                          bool      // the last moment up to until that all tables share is wanted
 }
 
 // layouts are the accepted formats of --time. Without a zone, local time applies.
 var layouts = []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, "2006-01-02T15:04", "2006-01-02 15:04"}
 
+// latestMoment is the value of --time that has the restore search backwards from now.
+const latestMoment = "latest"
+
 func parseMoment(text string, now time.Time) (time.Time, error) {
+	if text == latestMoment {
+		return now.Truncate(time.Microsecond), nil
+	}
 	for _, layout := range layouts {
 		at, err := time.ParseInLocation(layout, strings.TrimSpace(text), now.Location())
 		if err != nil {
@@ -50,10 +57,13 @@ func parseMoment(text string, now time.Time) (time.Time, error) {
 
 func restoreCommand(s *cli.Shell) *cobra.Command {
 	var r source
-	var all, wait bool
+	var dryRun, wait bool
 	cmd := s.Command(cli.GroupBackup, "restore", "restore a table from a backup, or all its tables with --all", func(c *cli.Call, _ []string) error {
-		if all && (r.table != "" || r.tableID != 0 || r.newName != "" || r.partitions != 0) {
+		if r.all && (r.table != "" || r.tableID != 0 || r.newName != "" || r.partitions != 0) {
 			return cli.Usagef("--all restores every table as it was: it cannot be combined with options for a single table")
+		}
+		if !r.all && (r.tablesOnly || len(r.exclude) > 0) {
+			return cli.Usagef("--exclude and --tables_only need --all")
 		}
 		if r.moment != "" {
 			if r.backup != 0 {
@@ -63,41 +73,12 @@ func restoreCommand(s *cli.Shell) *cobra.Command {
 			if r.until, err = parseMoment(r.moment, time.Now()); err != nil {
 				return err
 			}
+			r.latest = r.moment == latestMoment
 		}
-		r.whole = all && r.policy == ""
 		if r.clusterUUID != "" && r.provider == "" {
 			return cli.Usagef("--old_cluster_uuid: name the provider with -b")
 		}
-		var b *proto.BackupView
-		var history []proto.BackupView
-		err := c.Ask(func(ctx context.Context, a admin.Admin) (err error) {
-			b, history, err = r.find(ctx, a)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if isForeign(b) && b.ClusterUUID != "" {
-			fmt.Fprintf(c.Opt.Err, "note: restoring from the backups of another cluster, %s\n", b.ClusterUUID)
-		}
-		if all {
-			return restoreAll(c, b, history, &r, wait)
-		}
-		if err := r.choose(b); err != nil {
-			return err
-		}
-		var id int32
-		if err := c.Ask(func(ctx context.Context, a admin.Admin) (err error) {
-			id, err = a.Restore(ctx, r.request(b))
-			return err
-		}); err != nil {
-			return fmt.Errorf("restore failed: %w", err)
-		}
-		dupcmd.WarnOfDuplication(c, r.name())
-		if wait {
-			return followRestore(c, r.name())
-		}
-		return c.Out.Object(fmt.Sprintf("table %s is being restored\n\tnew app_id = %d", r.name(), id), "app_name", r.name(), "app_id", int(id))
+		return restore(c, &r, dryRun, wait)
 	})
 	cmd.Aliases = append(cmd.Aliases, "restore_app", "restore-app")
 	f := cmd.Flags()
@@ -112,9 +93,12 @@ func restoreCommand(s *cli.Shell) *cobra.Command {
 	f.BoolVarP(&r.skip, "skip_bad_partition", "s", false, "leave damaged partitions empty instead of failing, which can tear transactions")
 	f.StringVarP(&r.path, "restore_path", "r", "", "parent of the cluster's directory at the provider")
 	f.Int32Var(&r.partitions, "partition_count", 0, "number of partitions of the new table; by default as before")
-	f.StringVar(&r.moment, "time", "", "restore the state of this moment, such as 2026-12-01T10:15:00; the log must have been archived (backup.archive)")
+	f.StringVar(&r.moment, "time", "", "restore the state of this moment, such as 2026-12-01T10:15:00, or with latest the last one that all tables share; the log must have been archived (backup.archive)")
 	f.BoolVar(&r.envs, "keep_envs", false, "restore the table environments too")
-	f.BoolVar(&all, "all", false, "restore all tables of the backup with their environments, and the options and backup policies of the cluster")
+	f.BoolVar(&r.all, "all", false, "restore all tables with their environments, and the users, grants, options and backup policies of the cluster")
+	f.StringSliceVar(&r.exclude, "exclude", nil, "with --all: tables to leave out, such as stat,temp")
+	f.BoolVar(&r.tablesOnly, "tables_only", false, "with --all: leave out users, grants, options and backup policies")
+	f.BoolVar(&dryRun, "dry_run", false, "check everything and print the plan, but restore nothing")
 	f.BoolVarP(&wait, "wait", "w", false, "wait until everything is restored")
 	return cmd
 }
@@ -140,28 +124,21 @@ func (r *source) matches(b *proto.BackupView, i int) bool {
 	return (r.table == "" || r.table == b.Tables[i]) && (r.tableID == 0 || r.tableID == b.TableIDs[i])
 }
 
-// find looks up the backup. If the user named a provider, the meta server searches there, so the
-// backup need not be in the cluster's list. history holds the candidates.
-func (r *source) find(ctx context.Context, a admin.Admin) (b *proto.BackupView, history []proto.BackupView, err error) {
-	root := strings.Trim(r.path+"/"+r.cluster, "/")
+// root is the directory that the user has named, or "".
+func (r *source) root() string { return strings.Trim(r.path+"/"+r.cluster, "/") }
+
+// find returns the candidate backups, newest first. If the user named a provider, the meta server
+// searches there, so the backups need not be in the cluster's list.
+func (r *source) find(ctx context.Context, a admin.Admin) (history []proto.BackupView, err error) {
 	if r.provider != "" {
-		history, err = a.BackupsAt(ctx, r.provider, root)
+		history, err = a.BackupsAt(ctx, r.provider, r.root())
 	} else {
 		history, err = a.Backups(ctx)
 	}
 	if err == nil {
 		err = r.followRenames(ctx, a, history)
 	}
-	if err == nil {
-		history, err = r.oneHistory(history)
-	}
-	if err == nil {
-		b, err = r.pick(history, root)
-	}
-	if b == nil && err == nil {
-		err = r.notFound(root)
-	}
-	return b, history, err
+	return history, err
 }
 
 // followRenames selects a table by its ID if no backup from before the moment has its present name.
@@ -185,12 +162,12 @@ func (r *source) followRenames(ctx context.Context, a admin.Admin, all []proto.B
 	return nil
 }
 
-func (r *source) notFound(root string) error {
+func (r *source) notFound() error {
 	where := "in the list of the cluster; name a provider with -b to look there"
 	if r.provider != "" {
 		where = "at provider " + r.provider
-		if root != "" {
-			where += " in " + root
+		if r.root() != "" {
+			where += " in " + r.root()
 		}
 	}
 	if r.clusterUUID != "" {
@@ -210,12 +187,12 @@ func (r *source) notFound(root string) error {
 
 // pick returns the newest matching backup, or nil; all is sorted newest first. A point-in-time
 // restore prefers a backup from before that time, because the name may belong to another table now.
-func (r *source) pick(all []proto.BackupView, root string) (*proto.BackupView, error) {
+func (r *source) pick(all []proto.BackupView) (*proto.BackupView, error) {
 	var some *proto.BackupView
 	for i := range all {
 		b := &all[i]
 		switch {
-		case r.backup != 0 && b.ID != r.backup, r.provider == "" && root != "" && !strings.HasPrefix(b.Root+"/", root+"/"), r.policy != "" && b.Policy != r.policy && b.Policy != "":
+		case !r.inScope(b):
 		case r.backup == 0 && (b.Status != "complete" || !r.has(b)):
 		case !r.has(b):
 			return nil, fmt.Errorf("backup %d has no such table; it has %s", b.ID, cli.Joined(b.Tables))
@@ -230,12 +207,23 @@ func (r *source) pick(all []proto.BackupView, root string) (*proto.BackupView, e
 	return some, nil
 }
 
+// inScope reports whether a backup has the ID, directory and policy that the user has named.
+func (r *source) inScope(b *proto.BackupView) bool {
+	return (r.backup == 0 || b.ID == r.backup) && (r.policy == "" || b.Policy == r.policy || b.Policy == "") &&
+		(r.provider != "" || r.root() == "" || strings.HasPrefix(b.Root+"/", r.root()+"/"))
+}
+
+// whole reports whether the restore builds on a backup of the whole cluster, if there is one.
+func (r *source) whole() bool { return r.all && r.policy == "" }
+
 // precedes reports whether a backup began before the moment that is wanted, if there is one.
 func (r *source) precedes(b *proto.BackupView) bool {
 	return r.until.IsZero() || b.ID < r.until.UnixMilli()
 }
 
-func (r *source) fitsBest(b *proto.BackupView) bool { return r.precedes(b) && (b.Cluster || !r.whole) }
+func (r *source) fitsBest(b *proto.BackupView) bool {
+	return r.precedes(b) && (b.Cluster || !r.whole())
+}
 
 // choose fills in the name and ID of the table.
 func (r *source) choose(b *proto.BackupView) error {
@@ -249,17 +237,6 @@ func (r *source) choose(b *proto.BackupView) error {
 		}
 	}
 	return cli.Usagef("backup %d has no table %s with ID %d", b.ID, r.table, r.tableID)
-}
-
-func (r *source) request(b *proto.BackupView) *proto.RestoreRequest {
-	more := &proto.RestoreMore{PartitionCount: r.partitions, KeepEnvs: r.envs}
-	if !r.until.IsZero() {
-		more.Time = r.until.UnixMicro()
-	}
-	return &proto.RestoreRequest{
-		ClusterName: b.Root, PolicyName: b.Policy, TimeStamp: b.ID, AppName: r.table, AppID: r.tableID, NewAppName: r.name(),
-		BackupProviderName: b.Provider, SkipBadPartition: r.skip, More: more,
-	}
 }
 
 // followRestore waits until tables are restored.

@@ -30,7 +30,7 @@ func TestPickBackup(t *testing.T) {
 		{"a moment between a failed backup and the next", source{table: "t", until: day(2).Add(time.Hour)}, 1, 1},
 		{"a moment before all that are listed", source{table: "t", until: day(1)}, 4, 2}, // where others may lie
 	} {
-		b, err := c.source.pick(all, "")
+		b, err := c.source.pick(all)
 		if err != nil || (b != nil) != (c.day > 0) {
 			t.Errorf("%s: %+v, %v", c.name, b, err)
 			continue

@@ -36,7 +36,7 @@ func (r *source) oneHistory(all []proto.BackupView) ([]proto.BackupView, error) 
 			return nil, nil
 		case len(choices) == 1:
 			cluster = clusterOfBackup(choices[0])
-		case own >= 0 && !r.whole: // a cluster's own backup may be of an interrupted restore --all
+		case own >= 0 && !r.whole(): // a cluster's own backup may be of an interrupted restore --all
 			cluster = clusterOfBackup(choices[own])
 		default:
 			return nil, ambiguousHistory(choices)
@@ -56,6 +56,16 @@ func (r *source) historiesWith(all []proto.BackupView, fits func(*proto.BackupVi
 		}
 	}
 	return newest
+}
+
+// newerElsewhere returns the newest usable backup if oneHistory has passed it over, or nil. The
+// backups of a later cluster are those of a drill, and an explicit choice needs no warning.
+func (r *source) newerElsewhere(all, chosen []proto.BackupView) *proto.BackupView {
+	newest := r.historiesWith(all, r.precedes)
+	if r.clusterUUID != "" || r.backup != 0 || len(newest) == 0 || newest[0].ClusterUUID == chosen[0].ClusterUUID {
+		return nil
+	}
+	return newest[0]
 }
 
 func ambiguousHistory(choices []*proto.BackupView) error {

@@ -1,8 +1,6 @@
 package backupcmd
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -29,35 +27,18 @@ func TestOneHistory(t *testing.T) {
 		{"before its own", source{until: time.UnixMilli(25)}, []proto.BackupView{own, earlier}, 20},
 		{"two earlier clusters", source{}, []proto.BackupView{earlier, unmarked}, refused},
 		{"the one without a UUID", source{clusterUUID: noUUID}, []proto.BackupView{earlier, unmarked}, 10},
-		{"all tables, beside a later cluster", source{whole: true}, []proto.BackupView{later, own}, 30},
-		{"all tables, beside an earlier cluster", source{whole: true}, []proto.BackupView{own, earlier}, refused},
+		{"all tables, beside a later cluster", source{all: true}, []proto.BackupView{later, own}, 30},
+		{"all tables, beside an earlier cluster", source{all: true}, []proto.BackupView{own, earlier}, refused},
 	} {
 		got := int64(refused)
 		if history, err := c.source.oneHistory(c.all); err == nil {
 			got = 0
-			if b, _ := c.source.pick(history, ""); b != nil {
+			if b, _ := c.source.pick(history); b != nil {
 				got = b.ID
 			}
 		}
 		if got != c.want {
 			t.Errorf("%s: backup %d, want %d", c.name, got, c.want)
 		}
-	}
-}
-
-// Tables were created, renamed and replaced between the backup of the cluster and the moment.
-func TestTablesToRestore(t *testing.T) {
-	history := []proto.BackupView{
-		{ID: 40, Status: "complete", Tables: []string{"late"}, TableIDs: []int32{6}},
-		{ID: 20, Status: "complete", Tables: []string{"renamed", "merged", "new"}, TableIDs: []int32{2, 4, 5}},
-		{ID: 10, Status: "complete", Tables: []string{"same", "old", "merged"}, TableIDs: []int32{1, 2, 3}, Cluster: true},
-	}
-	r := source{until: time.UnixMilli(30)}
-	var got []string
-	for _, table := range r.tablesToRestore(&history[2], history) {
-		got = append(got, fmt.Sprint(table.name, " ", table.id, table.replaces, table.backup.ID))
-	}
-	if want := []string{"same 1 0 10", "renamed 2 0 20", "merged 4 3 20", "new 5 0 20"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
 	}
 }
