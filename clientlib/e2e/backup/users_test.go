@@ -42,6 +42,10 @@ func TestRestoreOfClusterBringsBackUsers(t *testing.T) {
 	run(old, 0, "add_backup_policy -p nightly -b local --all")
 	testenv.Eventually(t, "the policy's backup", func() bool { return strings.Contains(run(old, 0, "ls_backups"), "complete") })
 
+	run(old, 0, "revoke app read orders")
+	run(old, 0, "restore --all --wait", "exists already") // into the running cluster
+	run(old, 0, "revoke app read orders")
+
 	anew := start("other")
 	const restore = "restore --all -b local --old_cluster_name onebox "
 	if out := run(anew, 0, restore+"--dry_run -j", `"name":"app read orders"`); strings.Contains(out, "SCRAM") {

@@ -335,7 +335,7 @@ func (r *restoreRun) restoreCluster(ids map[int32]int32) error {
 	})
 }
 
-// policyRequest adds a policy of the old cluster, with the new IDs of those tables that are restored.
+// policyRequest adds a policy of the old cluster, with the new IDs of its restored tables.
 func policyRequest(p *proto.BackupPolicy, ids map[int32]int32) *proto.AddBackupPolicyRequest {
 	r := &proto.AddBackupPolicyRequest{
 		BackupProviderType: p.Provider, PolicyName: p.Name, BackupIntervalSeconds: p.Interval, BackupHistoryCountToKeep: p.Keep,
