@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"slices"
 
 	"pegasus/metasvc/core/acl"
 	"pegasus/metasvc/core/backup"
@@ -64,21 +63,29 @@ func (c *Core) remoteBackupsListed(e TaskDone, w waiter, out *Effects) {
 		c.answerResult(w, state.Result{Err: e.Err, Hint: e.Hint}, out)
 		return
 	}
-	if e.Cluster != nil {
-		add, items := acl.PlanRestore(c.st, e.Access)
-		if _, restores := w.args.(*backup.RestoreUsersRequest); restores {
-			c.restoreUsers(add, w, out)
-			return
-		}
-		e.Cluster.Items = append(e.Cluster.Items, slices.Concat(items, c.backups.UnrestorablePolicies(e.Cluster.Policies))...)
-		if add != nil {
-			e.Cluster.Problem = add.Try(c.st).Hint
-		}
+	if _, restores := w.args.(*backup.RestoreUsersRequest); restores {
+		c.restoreUsers(e.Cluster, w, out)
+		return
 	}
-	out.Reply = append(out.Reply, Reply{Token: w.token, Body: &AdminResponse{Backups: e.Found, Cluster: e.Cluster}})
+	out.Reply = append(out.Reply, Reply{Token: w.token, Body: &AdminResponse{Backups: e.Found, Cluster: c.viewBackedUp(e.Cluster)}})
 }
 
-func (c *Core) restoreUsers(add *state.AddAccess, w waiter, out *Effects) {
+// viewBackedUp describes what a restore into this cluster does with a backed-up state, if any.
+func (c *Core) viewBackedUp(old *state.State) *proto.BackedUpCluster {
+	if old == nil {
+		return nil
+	}
+	view := old.BackedUp()
+	add, items := acl.PlanRestore(c.st, old.Access())
+	view.Items = append(append(old.Unrestorable(), items...), c.backups.UnrestorablePolicies(view.Policies)...)
+	if add != nil {
+		view.Problem = add.Try(c.st).Hint
+	}
+	return view
+}
+
+func (c *Core) restoreUsers(old *state.State, w waiter, out *Effects) {
+	add, _ := acl.PlanRestore(c.st, old.Access())
 	if add == nil {
 		c.answerResult(w, state.Result{}, out)
 		return

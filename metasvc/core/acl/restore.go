@@ -8,7 +8,6 @@ import (
 
 	"pegasus/metasvc/state"
 	"pegasus/netcore/access"
-	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -21,7 +20,7 @@ func PlanRestore(st *state.State, old *access.Snapshot) (*state.AddAccess, []pro
 	}
 	var add state.AddAccess
 	var items []proto.RestoreItem
-	gate := clusterversion.Require(st.ClusterVersion(), clusterversion.BackedUpUsers, "restoring it")
+	gate := state.CheckEnabled(&add, st.ClusterVersion())
 	isMissing := func(item proto.RestoreItem) bool {
 		if !item.Exists && item.Omitted == "" && gate != nil {
 			item.Omitted = gate.Error()

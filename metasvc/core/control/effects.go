@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/internal/balance"
-	"pegasus/netcore/access"
+	"pegasus/metasvc/state"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
@@ -92,12 +92,11 @@ type TaskResult struct {
 	Err  proto.ErrCode
 	Hint string // the error, for operators
 
-	Bytes   int64                  // CompleteBackup: size of all partitions
-	LeftOut []int32                // CompleteBackup: tables of Gone that the backup lacks
-	Found   []proto.BackupView     // ListRemoteBackups, without an ID
-	Cluster *proto.BackedUpCluster // ListRemoteBackups, with one
-	Access  *access.Snapshot       // the users and grants of Cluster
-	App     proto.AppInfo          // FindTable: the table's description; FindLoad: its ID and partition count
+	Bytes   int64              // CompleteBackup: size of all partitions
+	LeftOut []int32            // CompleteBackup: tables of Gone that the backup lacks
+	Found   []proto.BackupView // ListRemoteBackups, without an ID
+	Cluster *state.State       // ListRemoteBackups, with one: the backed-up state
+	App     proto.AppInfo      // FindTable: the table's description; FindLoad: its ID and partition count
 	// Backup and Policy say where FindTable found the table. The request need not name the backup,
 	// and Policy is empty unless a server before 2.2 made the backup.
 	Backup int64

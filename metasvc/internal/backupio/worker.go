@@ -377,13 +377,8 @@ func (e *Worker) look(r *backupctl.ListRemoteRequest) (out core.TaskDone, err er
 		return out, err
 	}
 	if r.ID != 0 {
-		st, err := e.readClusterState(store, backup.Place{Root: r.Root, ID: r.ID})
-		if err != nil {
-			return out, err
-		}
-		out.Cluster, out.Access = st.BackedUp(), st.Access()
-		out.Cluster.Items = st.Unrestorable()
-		return out, nil
+		out.Cluster, err = e.readClusterState(store, backup.Place{Root: r.Root, ID: r.ID})
+		return out, err
 	}
 	histories, err := backup.Histories(e.Ctx, store, r.Root)
 	if err != nil {
