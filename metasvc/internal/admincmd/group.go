@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -123,8 +124,8 @@ func (s *Commands) majorityWithout(leaving string) error {
 	return nil
 }
 
-// reachPatience lets a new member finish starting, and its name reach this server: a changed
-// /etc/hosts is noticed only after some seconds. With Journal.Add, it is below the clients' timeout.
+// reachPatience lets the name of a new member reach this server: a changed /etc/hosts is noticed
+// only after some seconds. Together with Journal.Add, it is below the timeout of clients.
 const reachPatience = 4 * time.Second
 
 // reach connects to a new member's journal, as the group will have to. It blocks.
@@ -136,7 +137,8 @@ func (s *Commands) reach(m journal.Member) error {
 		if err == nil {
 			return conn.Close()
 		}
-		if time.Now().After(end) || s.Running.Err() != nil {
+		var lookup *net.DNSError
+		if !errors.As(err, &lookup) || time.Now().After(end) || s.Running.Err() != nil {
 			return err
 		}
 		time.Sleep(reachPatience / 16)
