@@ -133,7 +133,7 @@ var arrows = map[string][]string{
 		"shard/internal/storage/datadir", "shard/internal/request/receiptstore", "shard/internal/copies/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/request/writepath":  {"netcore/largebuf", "engine/watch", "engine/receipt", "shard/internal/limits/fairshare", "shard/internal/limits/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/request/session", "shard/internal/request/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/network/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime", "netcore/health/silence"},
+	"shard/internal/network/metalink":   {"netcore/disk/atomicfile", "netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime", "netcore/health/silence"},
 	"shard/internal/storage/compaction": {"shard/internal/request/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 	"shard/internal/storage/filterpass": {"shard/internal/request/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
 

@@ -55,7 +55,10 @@ var elsewhere = []struct{ begins, reason string }{
 	{"bin/pegasus-onebox ", "controls the user's own cluster; tests of conf/onebox"},
 	{"pegasus-onebox --dev-databases start", "takes the usual ports; TestOneApplicationOnEverySetup"},
 	{"redis-cli -n 16 ", "needs the databases of dev; TestQuickStart"},
-	{"pegasus-onebox --secure start", "takes the usual ports; tests of conf/onebox"},
+	{"pegasus-onebox init db1", "TestReplacingAllMetaServersNeedsNoRestart"},
+	{"pegasus-shell meta_add", "TestReplacingAllMetaServersNeedsNoRestart"},
+	{"pegasus-shell meta_remove", "TestReplacingAllMetaServersNeedsNoRestart"},
+	{"pegasus-shell remove_node", "TestDeadServerIsReplacedAndLeavesTheList"},
 	{"pegasus-onebox dev", "takes the usual ports and does not end by itself; TestDevThroughMappedPorts"},
 	{"sudo ", "changes the machine; make package-test"},
 	{"tar ", "needs a package; make package-test"},
@@ -330,7 +333,8 @@ func (r *reader) askServers(page string) {
 	requests := regexp.MustCompile("(?m)^\\| (`[^|]*`) \\|").FindAllStringSubmatch(page[strings.Index(page, "\n## Remote commands"):], -1)
 	for _, cell := range requests {
 		for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cell[1], -1) {
-			if strings.HasPrefix(m[1], "upgrade") { // TestUpgrade
+			// TestUpgrade, TestDeadServerIsReplacedAndLeavesTheList
+			if strings.HasPrefix(m[1], "upgrade") || strings.HasPrefix(m[1], "node.remove") {
 				continue
 			}
 			testenv.Succeeds(r.t, m[1], func() error {
