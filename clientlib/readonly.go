@@ -21,6 +21,7 @@ var readCommands = []string{
 	"help", "config-dump", "server-info", "server-stat", "version", "perf-counters", "perf-counters-by-prefix",
 	"perf-counters-by-postfix", "perf-counters-by-substr", "meta.members", "jobs", "job", "node.list", "backup.list", "backup.cluster",
 	"meta.lb.get_balance_operation_count", "replica.query-compact", "replica.query-app-envs", proto.MetaListCommand, "restore.check",
+	"redis.databases",
 }
 
 // onlyReads reports whether a request changes nothing, so that its outcome cannot be unknown.

@@ -77,7 +77,7 @@ func (c *Core) viewBackedUp(old *state.State) *proto.BackedUpCluster {
 	}
 	view := old.BackedUp()
 	add, items := acl.PlanRestore(c.st, old.Access())
-	view.Items = append(append(old.Unrestorable(), items...), c.backups.UnrestorablePolicies(view.Policies)...)
+	view.Items = append(append(old.Unrestorable(c.st), items...), c.backups.UnrestorablePolicies(view.Policies)...)
 	if add != nil {
 		view.Problem = add.Try(c.st).Hint
 	}

@@ -59,8 +59,9 @@ func (s *State) dropHalfRestored(app int32, now int64, d *Delta) {
 }
 
 // Unrestorable lists the parts of a backed-up state that an operator has to set up again, because
-// they refer to other systems or to the old servers and table IDs.
-func (s *State) Unrestorable() []proto.RestoreItem {
+// they refer to other systems or to the old servers and table IDs, or would change what the clients
+// of the target cluster see.
+func (s *State) Unrestorable(target *State) []proto.RestoreItem {
 	items := []proto.RestoreItem{}
 	omit := func(kind, name, advice string) {
 		items = append(items, proto.RestoreItem{Kind: kind, Name: name, Omitted: advice})
@@ -82,6 +83,10 @@ func (s *State) Unrestorable() []proto.RestoreItem {
 		if a.Shared {
 			omit("duplication", a.Info.AppName+" from another cluster", "point the other cluster at this one")
 		}
+	}
+	if tables := s.databases.Tables; !target.databases.Includes(tables) {
+		list := strings.Join(tables, " ")
+		omit("Redis databases", list, "this cluster numbers them otherwise; run `set_redis_databases "+list+"`")
 	}
 	if s.Access().Ranger != nil {
 		omit("Ranger policies", s.Access().Ranger.Source, "they apply once the meta servers are configured for Ranger")
