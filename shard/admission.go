@@ -149,7 +149,7 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 	if p.split != nil && p.split.holdsBack(req) {
 		return p.split.delay()
 	}
-	if p.lacksSpace() {
+	if p.lacksSpaceFor(req) {
 		return throttleVerdict{Err: proto.ErrDiskInsufficient}
 	}
 	if loads && p.needsBackpressure() {

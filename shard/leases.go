@@ -1,12 +1,12 @@
 package shard
 
 import (
-	"slices"
 	"time"
 
 	"pegasus/netcore/clustertime/boottime"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/network/transport"
+	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/watchdog"
 )
 
@@ -50,12 +50,13 @@ func (l *nodeLeases) logWrites(yield func(int64) bool) {
 func (l *nodeLeases) Mute(int64) bool { return l.stalls.Verdict().Withdrawn }
 
 // DiskFull reports whether other servers must refuse the writes that need this one.
-func (l *nodeLeases) DiskFull() bool {
-	n := l.node
-	if !n.space.Full() || n.space.LogsFull() {
-		return n.space.Full()
+func (l *nodeLeases) DiskFull() (full, takesDeletes bool) {
+	space := l.node.space
+	worst := space.LogsShortage()
+	for _, sh := range l.node.shards {
+		worst = max(worst, min(space.Worst(), datadir.Shortage(sh.membersShortage.Load())))
 	}
-	return slices.ContainsFunc(n.shards, func(sh *Shard) bool { return !sh.fullIdle.Load() })
+	return worst > datadir.Ample, worst == datadir.InReserve
 }
 
 // DiskSpeed returns the watchdog's verdict on the disks.

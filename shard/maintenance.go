@@ -28,10 +28,10 @@ type upkeep struct {
 	relieving, choring bool // a job of that kind is under way
 	flushed            survey[proto.Decree]
 	sizes              survey[health.Size]
-	flushes            uint64      // of all stores, when they were last asked for them
-	retries            []func()    // what lacked space; see retryLater
-	retryTold          time.Time   // when that was logged last
-	fullIdle           atomic.Bool // a disk is full, but no replica on it is a member of a group
+	flushes            uint64        // of all stores, when they were last asked for them
+	retries            []func()      // what lacked space; see retryLater
+	retryTold          time.Time     // when that was logged last
+	membersShortage    atomic.Uint32 // the result of shortageOfMembers at the last tick
 	postponedMoves     map[proto.GPID]postponedMove
 	replies            membudget.Watch
 	compiled           membudget.Account // the cache of compiled scripts; on the first shard
@@ -200,7 +200,7 @@ func (sh *Shard) relieveLog() {
 	if sh.relieving {
 		return
 	}
-	if sh.log.UsedBytes() < sh.opts.Log.TotalSize/2 {
+	if sh.log.UsedBytes() < sh.opts.Log.TotalSize/2 && !sh.flushesForSpace() {
 		return
 	}
 	g, _, ok := sh.log.OldestHolder(func(g proto.GPID, upTo proto.Decree) bool {

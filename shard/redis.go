@@ -15,6 +15,7 @@ import (
 	"pegasus/shard/internal/redis/inspect"
 	"pegasus/shard/internal/redis/redisport"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/redisserver"
 )
 
@@ -244,7 +245,7 @@ func (r featureReplica) Current() engine.Store {
 
 func (r featureReplica) TakesBackgroundWrites() bool {
 	splitting := r.split.under() || r.settings.ValidateHash && (r.own == split.Unknown || r.env.PartitionVersion == -1)
-	return !splitting && !r.settings.Deny.Writes && !r.settings.RawCopy && !r.lacksSpace()
+	return !splitting && !r.settings.Deny.Writes && !r.settings.RawCopy && r.shortage() < datadir.Exhausted
 }
 
 func (r featureReplica) InFlight(proposedBy int64) bool {

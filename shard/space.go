@@ -8,16 +8,59 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
+	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/recovery"
 )
 
-// lacksSpace reports whether writes must be refused because a member has no space for them.
-func (p *partition) lacksSpace() bool {
-	space := p.shard.node.space
-	return p.committed.NoSpace() || !p.backlog.empty() ||
-		space.Degraded() && (space.FullFor(p.dir.Tag) || space.AnyFull(p.assigned.Wanted().Secondaries))
+// shortage returns the worst lack of space among the members.
+func (p *partition) shortage() datadir.Shortage {
+	switch space := p.shard.node.space; {
+	case p.committed.NoSpace() || !p.backlog.empty():
+		return datadir.Exhausted
+	case space.Degraded():
+		return max(space.ShortageFor(p.dir.Tag), space.ShortageOf(p.assigned.Wanted().Secondaries))
+	}
+	return datadir.Ample
+}
+
+// lacksSpace reports whether writes other than deletes must be refused.
+func (p *partition) lacksSpace() bool { return p.shortage() > datadir.Ample }
+
+// lacksSpaceFor reports whether a write must be refused because a member has no space for it.
+func (p *partition) lacksSpaceFor(req *proto.Request) bool {
+	shortage := p.shortage()
+	return shortage == datadir.Exhausted || shortage == datadir.InReserve && !onlyRemoves(req)
+}
+
+// onlyRemoves reports whether a write can only remove data, at once or by an expiry.
+func onlyRemoves(req *proto.Request) bool {
+	switch req.Code {
+	case proto.CodeRedisWrite:
+		return new(redis.Inspector).OnlyRemoves(req.Args)
+	case proto.CodeTransaction:
+		var t txnwire.Request
+		return t.DecodeArgs(req.Args) == nil && t.Then.OnlyRemoves() && t.Else.OnlyRemoves()
+	case proto.CodeCheckAndMutate:
+		var m proto.CheckAndMutateRequest
+		removes := m.DecodeArgs(req.Args) == nil
+		for r, left := m.Mutations.Reader(), m.Mutations.N; removes && left > 0; left-- {
+			removes = r.Mutation().Op != proto.MutatePut
+		}
+		return removes
+	}
+	return req.Code == proto.CodeRemove || req.Code == proto.CodeMultiRemove
+}
+
+// onFullDisk reports whether a replica's data directory is full. Any goroutine may call it.
+func (n *Node) onFullDisk(g proto.GPID) bool {
+	if !n.space.Full() {
+		return false
+	}
+	dir, found := n.disks.Find(g)
+	return found && n.space.FullFor(dir.Tag)
 }
 
 // retryLater runs fn with the next tick, when what lacked space or files is tried again.
@@ -32,30 +75,41 @@ func (sh *Shard) retryLater(why string, p *partition, err error, fn func()) {
 	sh.retries = append(sh.retries, fn)
 }
 
-// holdsFull tells whether a replica that others need for their writes lies on a full disk. What has
-// left its group takes no room of anybody.
-func (sh *Shard) holdsFull() bool {
-	full := map[string]bool{} // by disk: there are few of them, and thousands of replicas
+// shortageOfMembers returns the worst shortage of the replicas that others need for their writes.
+// One that has left its group does not count. While no disk is full it returns Exhausted, so that
+// a new shortage is announced before the next tick.
+func (sh *Shard) shortageOfMembers() (worst datadir.Shortage) {
+	if !sh.node.space.Full() {
+		return datadir.Exhausted
+	}
 	for _, p := range sh.partitions {
-		if !p.life.Open() || p.replica.Role() == consensus.Inactive {
-			continue
-		}
-		tag := p.dir.Tag
-		if _, seen := full[tag]; !seen {
-			full[tag] = sh.node.space.FullFor(tag)
-		}
-		if full[tag] {
-			return true
+		if p.life.Open() && p.replica.Role() != consensus.Inactive {
+			worst = max(worst, sh.node.space.ShortageFor(p.dir.Tag))
 		}
 	}
-	return false
+	return worst
+}
+
+// flushesForSpace reports whether stores are flushed early, so that deletes reuse the segments of
+// a log on a full disk. Many stores may hold the oldest segment, so all memtables must fit.
+func (sh *Shard) flushesForSpace() bool {
+	space := sh.node.space
+	if space.LogsShortage() != datadir.InReserve || sh.log.UsedBytes() < 2*sh.opts.Log.SegmentSize {
+		return false
+	}
+	var unflushed int64
+	for _, p := range sh.partitions {
+		unflushed += p.told.Size.Unflushed
+	}
+	return unflushed*int64(len(sh.node.shards)) < space.SpareReserve()
 }
 
 // retry goes on with everything that waits for space.
 func (sh *Shard) retry() {
 	retries := sh.retries
 	sh.retries = nil
-	sh.fullIdle.Store(sh.node.space.Full() && !sh.holdsFull())
+	sh.membersShortage.Store(uint32(sh.shortageOfMembers()))
+	sh.log.SetFrugal(sh.node.space.LogsNearlyFull())
 	for _, fn := range retries {
 		fn()
 	}

@@ -211,7 +211,8 @@ func TestFullDiskWithoutMembers(t *testing.T) {
 		}
 		testenv.Eventually(t, fmt.Sprintf("a full disk %s counts, %v", d.Tag, d.Tag == tag), func() bool {
 			victim.node.space.MetNoSpace(d.Tag)
-			return victim.node.leases.DiskFull() == (d.Tag == tag)
+			full, _ := victim.node.leases.DiskFull()
+			return full == (d.Tag == tag)
 		})
 		victim.node.space.LookAll()
 	}

@@ -22,6 +22,7 @@ func (n *Node) storeOptionsOf(g proto.GPID, partitions int32, s *tableenv.Settin
 	o.Table = n.forCompactions(s.TableOptions(g.Part, partitions))
 	o.Levels, o.Compression = s.Levels, s.Tuning.Compression
 	o.LoadFiles = func(load int64) ([]string, error) { return bulkload.Staged(n.disks, g, load) }
+	o.OnFullDisk = func() bool { return n.onFullDisk(g) }
 	if w := s.Tuning.WriteBufferBytes; w != 0 {
 		o.WriteBufferBytes = w
 	}

@@ -37,12 +37,17 @@ func (tr *taskRunner) shutStore(receipts *receiptstore.Snapshot) {
 	dropped := p.app.Status == proto.AppDropped && p.life.Next() == driver.Stay
 	// A recall waits for the last primary, and a failed replica does not open before the next start.
 	recallable := dropped || p.life.Next() == driver.Reopen
+	// The files of an expired table must not wait for space, because they are what frees it.
+	expired := p.life.Next() == driver.ThrowAway && tr.useless.Expendable && tr.useless.AboveBytes == 0
 	job := func() message {
 		receipts.Save(dir.Files(), dir.Store(), p.gpid, p.shard.logger)
 		err := errors.Join(unread, rest.Apply(store), recovery.Save(store, dir, decided, tail))
 		again := recallable && datadir.NoSpace(err)
 		if !again {
 			err = errors.Join(err, store.Close())
+		}
+		if expired && datadir.NoSpace(err) {
+			err = nil
 		}
 		if dropped && err == nil {
 			if err := dir.MarkDropped(); err != nil {

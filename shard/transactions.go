@@ -17,6 +17,7 @@ import (
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/transactions"
 	"pegasus/shard/internal/request/writepath"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // This file connects package transactions to a shard.
@@ -148,13 +149,13 @@ func (r featureReplica) AfterEvents(done func()) {
 	})
 }
 
-func (r featureReplica) WriteRefusal() proto.ErrCode {
+func (r featureReplica) WriteRefusal(onlyRemoves bool) proto.ErrCode {
 	switch {
 	case r.settings.Deny.Writes:
 		return proto.ErrInvalidState
 	case r.settings.BatchedCopy:
 		return proto.ErrOperationDisabled
-	case r.lacksSpace():
+	case r.lacksSpace() && !onlyRemoves, r.shortage() == datadir.Exhausted:
 		return proto.ErrDiskInsufficient
 	case r.committed.Overfull():
 		return proto.ErrBusy

@@ -32,7 +32,7 @@ func (sh *Shard) newLinks() *transport.Links {
 
 // receiveLease takes a lease message on the loop that it arrived on; shard 0 works on it.
 func (sh *Shard) receiveLease(from proto.NodeID, m proto.LeaseMessage) {
-	sh.node.space.Heard(from, m.DiskFull)
+	sh.node.space.Heard(from, m.DiskFull, m.TakesDeletes)
 	sh.node.leases.stalls.Heard(from, m.DiskDelay)
 	if sh.id != 0 {
 		sh.node.shards[0].deliverLater(&leaseArrived{from: from, message: m})

@@ -49,7 +49,7 @@ func (l *Log) NextChore() *Chore {
 	if l.spare != nil {
 		l.shrink()
 	}
-	spare := l.spare == nil && (len(l.free) > 0 || l.mayGrow() || l.mustForget())
+	spare := l.spare == nil && (len(l.free) > 0 || l.mayGrow() && !l.postponesSpare() || l.mustForget())
 	if !spare && len(l.files.close) == 0 && len(l.files.remove) == 0 {
 		return nil // asked after every write, so nothing is allocated for this answer
 	}
@@ -69,6 +69,14 @@ func (l *Log) NextChore() *Chore {
 
 // mayGrow tells whether a new file would keep the log within maxSegments.
 func (l *Log) mayGrow() bool { return l.fileCount() < l.maxSegments() }
+
+// SetFrugal sets whether a new spare segment waits until the active one is half full. On a full
+// disk, one write to each idle log would otherwise take a segment from the reserve.
+func (l *Log) SetFrugal(on bool) { l.frugal = on }
+
+func (l *Log) postponesSpare() bool {
+	return l.frugal && l.active != nil && l.active.room(l.o.SegmentSize)-l.pending.size() > int(l.o.SegmentSize/2)
+}
 
 // mustForget tells whether a partition cannot be forgotten for want of room. It may be the one that
 // fills the log, so then there is one segment more. Nothing else is appended until others are

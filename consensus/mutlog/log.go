@@ -30,7 +30,8 @@ type Log struct {
 	nextSeq  uint64 // of the next spare
 	free     []string
 	files    fileDuty
-	allowed  int // number of files that AllowStranded permits, even beyond the total size
+	frugal   bool // see SetFrugal
+	allowed  int  // number of files that AllowStranded permits, even beyond the total size
 	// With end marks, the segment with the newest table stays until there is a newer one: a recovery
 	// checks the mark and the stores against it. tableDue is set by Resume.
 	lastTable uint64

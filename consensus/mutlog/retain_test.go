@@ -461,3 +461,17 @@ func TestRestartsDoNotFillTheLog(t *testing.T) {
 		}
 	}
 }
+
+func TestFrugalLogMakesItsSpareSegmentLate(t *testing.T) {
+	fsys := newMem(1)
+	l, _, _ := mustOpen(t, fsys, "/log", small())
+	l.SetFrugal(true)
+	for d := proto.Decree(1); l.Stats().Segments < 3; d++ {
+		mustAppend(t, l, rec(gpid(0), d, 1, 50))
+		mustDrain(t, l)
+		files := mustList(t, fsys, "/log")
+		if d == 1 && len(files) != 1 {
+			t.Fatalf("files after the first write: %v", files)
+		}
+	}
+}

@@ -27,6 +27,8 @@ const (
 	// for each byte freed.
 	busyShare    = 1.0 / 8
 	settledShare = 1.0 / 16
+	// urgentShare applies on a full disk. The samples of a file show no smaller share.
+	urgentShare = 1.0 / SketchKeys
 	// horizon is the time, in seconds, within which records are about to expire. Copying them is
 	// wasted, since a later step drops them, so as many expired bytes wait for that step.
 	horizon = 120
@@ -55,6 +57,8 @@ type Survey struct {
 	Room uint64
 	// Settled means that no flush or compaction is to be expected soon. MayFlush allows a flush.
 	Settled, MayFlush bool
+	// DiskFull makes much smaller gains worth a step.
+	DiskFull bool
 }
 
 // Step is a flush, or a compaction of a key range down to the last level.
@@ -63,6 +67,13 @@ type Step struct {
 	First, Last []byte // inclusive; nil means unbounded
 	// Yield is the share of its input that the step is expected to free. It ranks steps.
 	Yield float64
+	// Urgent means that the store's disk is full.
+	Urgent bool
+}
+
+// Before reports whether a step is to be taken before another.
+func (s *Step) Before(o *Step) bool {
+	return s.Urgent && !o.Urgent || s.Urgent == o.Urgent && s.Yield > o.Yield
 }
 
 // Plan is the result of a survey.
@@ -113,10 +124,10 @@ func (s *Survey) Plan() Plan {
 	}
 	share := busyShare
 	if s.Settled {
-		share = settledShare
+		share = s.leastShare()
 	}
 	room := float64(s.Room) - forced
-	if p.Step = s.bestStep(cells, room, func(t *tally) bool { return s.gain(t) >= max(share*t.bytes, 1) }, s.gain); p.Step != nil {
+	if p.Step = s.bestStep(cells, room, func(t *tally) bool { return s.gain(t) >= max(share*t.bytes, 1) }, s.gain); p.Step != nil || s.DiskFull {
 		return p
 	}
 	outdated := func(t *tally) float64 { return t.outdated }
@@ -124,6 +135,14 @@ func (s *Survey) Plan() Plan {
 		p.Step.Reason, p.Step.Yield = Compression, 0 // after all dead data of the server
 	}
 	return p
+}
+
+// leastShare returns the least share of dead data that is worth a step in a settled store.
+func (s *Survey) leastShare() float64 {
+	if s.DiskFull {
+		return urgentShare
+	}
+	return settledShare
 }
 
 // gain returns the bytes for which a compaction is worth it. New records reach the last level
@@ -275,5 +294,5 @@ func (s *Survey) worthFlushing() bool {
 	m := &s.Unflushed
 	entries := min(m.Entries, m.RawBytes/minEntryBytes) // Entries also counts updates in place
 	affected := max(float64(m.RawBytes), float64(entries)*all.meanBytes(), float64(min(m.Deletions, entries))*typical)
-	return m.Entries > 0 && m.RawBytes <= s.Room && affected >= max(MinBytes, settledShare*float64(all.RawBytes))
+	return m.Entries > 0 && m.RawBytes <= s.Room && affected >= max(MinBytes, s.leastShare()*float64(all.RawBytes))
 }

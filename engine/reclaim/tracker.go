@@ -23,6 +23,8 @@ const (
 type Marks struct {
 	Writes uint64 // changes with every write
 	Files  uint64 // changes with the set of files, and with the codec
+	// DiskFull means that writes wait for space, so the store does not wait until it has settled.
+	DiskFull bool
 }
 
 // Tracker says when one store is looked at and surveyed.
@@ -56,13 +58,16 @@ func (t *Tracker) Look(now time.Time, m Marks) bool {
 	if m.Files != t.marks.Files {
 		t.changed, t.surveyAt = now, now
 	}
+	if m.DiskFull && !t.marks.DiskFull {
+		t.served = false
+	}
 	t.marks = m
 	quiet := now.Sub(t.written) >= quietTime
 	t.lookAt = now.Add(Tick)
-	if quiet {
+	if quiet && !m.DiskFull {
 		t.lookAt = now.Add(idleTick)
 	}
-	if !t.inRound && !t.served && (quiet || now.Sub(t.changed) >= slowTime) {
+	if !t.inRound && !t.served && (quiet || m.DiskFull || now.Sub(t.changed) >= slowTime) {
 		t.inRound, t.flushed, t.surveyAt = true, false, now
 	}
 	return !now.Before(t.surveyAt)
@@ -71,6 +76,7 @@ func (t *Tracker) Look(now time.Time, m Marks) bool {
 // Plan plans a survey that Look has asked for.
 func (t *Tracker) Plan(now time.Time, s *Survey) Plan {
 	s.Settled, s.MayFlush = t.inRound || t.served, t.inRound && !t.flushed
+	s.DiskFull = t.marks.DiskFull
 	p := s.Plan()
 	wait := maxSurveyAge
 	if s.Now != 0 {
@@ -82,6 +88,8 @@ func (t *Tracker) Plan(now time.Time, s *Survey) Plan {
 			t.inRound, t.served, t.changed = false, true, now
 		}
 		t.last, t.backoff = nil, 0
+	} else {
+		p.Step.Urgent = s.DiskFull
 	}
 	return p
 }
@@ -94,10 +102,13 @@ func (t *Tracker) Postpone(now time.Time) { t.lookAt, t.surveyAt = now.Add(idleT
 func (t *Tracker) Done(now time.Time, step *Step, failed bool) {
 	repeated := t.last != nil && t.last.Reason == step.Reason && bytes.Equal(t.last.First, step.First) &&
 		bytes.Equal(t.last.Last, step.Last) && now.Sub(t.written) >= quietTime
-	if failed || repeated {
-		t.backoff = min(max(2*t.backoff, Tick), maxBackoff)
-	} else {
+	switch {
+	case !failed && !repeated:
 		t.backoff = 0
+	case step.Urgent:
+		t.backoff = min(max(2*t.backoff, Tick), quietTime)
+	default:
+		t.backoff = min(max(2*t.backoff, Tick), maxBackoff)
 	}
 	t.last, t.flushed = step, t.flushed || !failed // a compaction flushes too
 	t.lookAt, t.surveyAt = now.Add(t.backoff), now

@@ -110,3 +110,21 @@ func TestPaceAllowsABurstAndThenAThirdOfTheTime(t *testing.T) {
 		now = now.Add(24 * time.Hour) // saves up no more than one burst
 	}
 }
+
+func TestFullDiskIsReclaimedAtOnceAndForLittleGain(t *testing.T) {
+	s := newTrackedStore(surveyOf(Run{records(0, 100_000, 30).deletions()}, Run{records(0, 100_000, 1)}))
+	if steps := s.run(10*time.Minute, false, s.succeed); len(steps) != 0 {
+		t.Fatalf("with free space: steps at %v", steps)
+	}
+	s.marks.DiskFull = true
+	steps := s.run(idleTick+time.Second, true, func(step *Step) bool {
+		if other := (&Step{Yield: 1}); !step.Before(other) || other.Before(step) {
+			t.Errorf("%+v does not go first", step)
+		}
+		s.survey.Levels = nil
+		return s.succeed(step)
+	})
+	if len(steps) != 1 {
+		t.Errorf("on a full disk: steps at %v", steps)
+	}
+}

@@ -24,6 +24,9 @@ type Options struct {
 	MustExist bool
 	// LoadFiles returns the files of a bulk load that is ingested, in the order in which they count.
 	LoadFiles func(load int64) ([]string, error)
+	// OnFullDisk, if set, reports whether the store's dead data must be reclaimed before all other.
+	// It is called from a background goroutine.
+	OnFullDisk func() bool
 	// Substitute makes OpenStore return another kind of store, in a simulation.
 	Substitute func(dir string, o Options) (engine.Store, error)
 

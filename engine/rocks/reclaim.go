@@ -39,6 +39,7 @@ type reclaimWorker struct {
 	stores map[*Store]*reclaimedStore // guarded by mu
 	list   []*reclaimedStore          // its values, nil after a change; guarded by mu
 	waste  uint64                     // its part of stats.WasteBytes
+	urgent bool                       // its last step has succeeded on a full disk, so it does not rest
 }
 
 // reclaimedStore is a worker's state for one store.
@@ -63,6 +64,9 @@ func (r *reclaimer) start(e *executor) {
 		e.start(reclaim.Tick, func() (time.Duration, bool) {
 			began := time.Now()
 			stepped := w.turn(time.Now)
+			if stepped && w.urgent {
+				return 0, true
+			}
 			wait := pace.Worked(time.Now(), time.Since(began))
 			if !stepped {
 				wait = max(wait, reclaim.Tick)
@@ -118,7 +122,7 @@ func (w *reclaimWorker) turn(clock func() time.Time) bool {
 			s.look(now)
 		}
 		waste += s.waste
-		if s.step != nil && (best == nil || s.step.Yield > best.step.Yield) {
+		if s.step != nil && (best == nil || s.step.Before(best.step)) {
 			best = s
 		}
 	}
@@ -132,7 +136,7 @@ func (w *reclaimWorker) turn(clock func() time.Time) bool {
 
 	step, before := best.step, best.DiskBytes()
 	err := best.take(step)
-	best.step = nil
+	best.step, w.urgent = nil, step.Urgent && err == nil
 	if errors.Is(err, errBusy) {
 		best.tracker.Postpone(clock())
 		return true
@@ -161,6 +165,7 @@ func (s *reclaimedStore) look(now time.Time) {
 	}
 	defer s.gate.leave()
 	marks := reclaim.Marks{Writes: s.db.GetLatestSequenceNumber(), Files: s.property("rocksdb.current-super-version-number")}
+	marks.DiskFull = s.o.OnFullDisk != nil && s.o.OnFullDisk()
 	if !s.tracker.Look(now, marks) {
 		return
 	}
@@ -170,6 +175,9 @@ func (s *reclaimedStore) look(now time.Time) {
 		return
 	}
 	if survey, err := s.surveySpace(); err == nil {
+		if marks.DiskFull && len(s.o.Shared.reclaimer.workers) == 1 {
+			survey.Room *= 2 // a share of the reserve may not be enough for level 0
+		}
 		plan := s.tracker.Plan(now, survey)
 		s.step, s.waste = plan.Step, plan.Waste
 	}

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -114,6 +115,27 @@ func (c *Core) rejoinsFull(m *member, g proto.GPID, p *state.Partition) bool {
 	primary := c.byID[p.Primary]
 	return primary != nil && primary.lacks(g) != "" && m.usable() && c.st.Node(m.id).Mode == state.NodeInService &&
 		slices.ContainsFunc(m.disks, func(d proto.DiskStatus) bool { return d.Status == diskFull })
+}
+
+// discardIfOversized returns the order for a closed replica of a server with a full disk. Deletes
+// do not reach a replica that has left its group, so it would keep the disk full for ever. It goes
+// if at least two working members remain, and a new copy would be at least a fifth smaller. Without
+// that margin, the server would fill up with the same data again and again.
+func (c *Core) discardIfOversized(m *member, g proto.GPID) (order proto.Discard, ok bool) {
+	a, p := c.st.App(g.App), c.st.Partition(g)
+	if len(m.short) == 0 || p == nil || !a.Available() || p.IsMember(m.id) || c.asks[g] != nil || c.ahead[g] ||
+		p.Members() < max(2, int(c.MinReplicas(a))) || c.st.ClusterVersion() < clusterversion.ExpendableReplicas {
+		return order, false
+	}
+	var size int64
+	for _, n := range append([]proto.NodeID{p.Primary}, p.Secondaries...) {
+		other := c.byID[n]
+		if other == nil || !other.usable() || other.failure(g) != "" || !other.loads.Has(g) {
+			return order, false
+		}
+		size = max(size, other.loads.Of(g).Bytes+other.loads.Of(g).UnflushedBytes)
+	}
+	return proto.Discard{GPID: g, Ballot: p.Ballot, Expendable: true, AboveBytes: size + size/4 + 1<<20}, true
 }
 
 // relieve decides what to do about a member with a full disk: a primary hands over, a secondary is

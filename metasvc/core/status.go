@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -55,6 +56,13 @@ func (c *Core) status(now Now, e Status, out *Effects) {
 			c.watch(g)
 		}
 	}
+	if len(m.short) > 0 { // the replicas of an expired table may lack the space to close
+		for _, l := range m.loads.All() {
+			if c.drops.Witnessed(l.GPID.App) && c.st.Forgotten(l.GPID.App) {
+				closed[l.GPID] = c.discard(now, m, l.GPID, m.closed[l.GPID], out)
+			}
+		}
+	}
 	same := e.Msg.Changes && len(e.Msg.Gone) == 0 && len(closed) == len(m.closed)
 	if m.closed = closed; same && now.Mono-m.sifted < siftAgain {
 		return
@@ -80,7 +88,14 @@ func (c *Core) sift(m *member) {
 
 // discard tells a node to throw a closed replica aside, once it is certain that nobody needs it.
 func (c *Core) discard(now Now, m *member, g proto.GPID, was idle, out *Effects) idle {
+	order := proto.Discard{GPID: g}
 	ballot, useless := c.useless(m, g)
+	if useless {
+		order.Ballot = ballot
+		order.Expendable = c.drops.Witnessed(g.App) && c.st.ClusterVersion() >= clusterversion.ExpendableReplicas
+	} else {
+		order, useless = c.discardIfOversized(m, g)
+	}
 	if !useless || c.Level() < proto.LevelSteady {
 		return idle{}
 	}
@@ -89,18 +104,28 @@ func (c *Core) discard(now Now, m *member, g proto.GPID, was idle, out *Effects)
 	}
 	was.seen++
 	delay := c.st.NumberOption(state.OptStaleDelay, c.opt.StaleDelay.Milliseconds()) * 1e6
+	if order.AboveBytes > 0 {
+		delay = int64(fullPatience) // members that have just started have measured their stores by then
+	} else if order.Expendable && len(m.short) > 0 {
+		delay = 0
+	}
 	if was.seen < discardReports || now.Mono-was.since < delay || was.told != 0 && now.Mono-was.told < discardAgain {
 		return was
 	}
 	was.told = now.Mono
-	c.sendDiscard(m, g, ballot, out)
+	c.sendDiscardOrder(m, &order, out)
 	return was
 }
 
 // sendDiscard has a node set a replica aside: in quarantine if it may hold writes that the partition
 // has gone on without, else as garbage.
 func (c *Core) sendDiscard(m *member, g proto.GPID, ballot proto.Ballot, out *Effects) {
-	order := &proto.Discard{GPID: g, Ballot: ballot}
+	c.sendDiscardOrder(m, &proto.Discard{GPID: g, Ballot: ballot}, out)
+}
+
+// sendDiscardOrder adds the conditions for a quarantine to an order, and sends it.
+func (c *Core) sendDiscardOrder(m *member, order *proto.Discard, out *Effects) {
+	g := order.GPID
 	if p := c.st.Partition(g); p != nil {
 		if primary := c.byID[p.Primary]; primary != nil {
 			order.Resumed = primary.reports.of(g).Resumed

@@ -79,6 +79,9 @@ const (
 	AdminRequestIDs = v7
 	// NodeRemoval gates `remove_node`. Without it, a dead server stays listed in `nodes`.
 	NodeRemoval = v8
+	// ExpendableReplicas gates the early deletion of replicas on a full disk: those of an expired
+	// table, and those that have missed many deletes. Without it, they keep their space for longer.
+	ExpendableReplicas = v8
 )
 
 // Backups and data movement.

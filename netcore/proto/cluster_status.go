@@ -97,4 +97,8 @@ type Discard struct {
 	// QuarantineBelow asks for Quarantine if the replica's ballot is lower. Meta does not know the
 	// ballot of a closed replica, and so not whether it is from before a forced revival.
 	QuarantineBelow Ballot `thrift:"5,opt"`
+	// Expendable allows a nearly full disk to empty the .gar folder before its retention has ended.
+	Expendable bool `thrift:"6,opt"`
+	// AboveBytes, unless 0, limits the order to a store that is larger and on a full disk.
+	AboveBytes int64 `thrift:"7,opt"`
 }

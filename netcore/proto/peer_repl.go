@@ -263,6 +263,9 @@ type LeaseMessage struct {
 	For uint64
 	// DiskFull: the sender has a full disk, so primaries should refuse writes of which it is a member.
 	DiskFull bool
+	// TakesDeletes qualifies DiskFull: deletes may use the disk's reserve. Earlier releases neither
+	// send nor read it.
+	TakesDeletes bool
 	// DiskDelay is how long the sender's disks have recently taken at most. It is sent in units of
 	// 100 ms, up to 25.5 s; earlier releases send 0.
 	DiskDelay time.Duration
@@ -285,7 +288,8 @@ const diskDelayUnit = 100 * time.Millisecond
 
 // AppendLeaseMessage appends m, LeaseMessageLen bytes: version 1, whether it is an acknowledgement,
 // DiskFull as bit 0 and Idle as bit 1, a byte of DiskDelay, 4 bytes of Lease, then Incarnation,
-// For, SentAt, little endian. Bit 3 is Losing. A probe has bit 2 set, and zeros follow.
+// For, SentAt, little endian. Bit 3 is Losing, bit 4 TakesDeletes. A probe has bit 2 set, and zeros
+// follow.
 func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	ack := byte(0)
 	if m.Ack {
@@ -300,6 +304,9 @@ func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	}
 	if m.Losing {
 		full |= 8
+	}
+	if m.TakesDeletes {
+		full |= 16
 	}
 	padding := 0
 	if m.Probe {
@@ -320,16 +327,17 @@ func ParseLeaseMessage(in []byte, m *LeaseMessage) error {
 		return ErrBadReplMessage
 	}
 	*m = LeaseMessage{
-		Ack:         in[1] == 1,
-		DiskFull:    in[2]&1 == 1,
-		Idle:        in[2]&2 == 2,
-		Probe:       probe,
-		Losing:      in[2]&8 == 8,
-		DiskDelay:   time.Duration(in[3]) * diskDelayUnit,
-		Lease:       binary.LittleEndian.Uint32(in[4:]),
-		Incarnation: binary.LittleEndian.Uint64(in[8:]),
-		For:         binary.LittleEndian.Uint64(in[16:]),
-		SentAt:      int64(binary.LittleEndian.Uint64(in[24:])),
+		Ack:          in[1] == 1,
+		DiskFull:     in[2]&1 == 1,
+		Idle:         in[2]&2 == 2,
+		Probe:        probe,
+		Losing:       in[2]&8 == 8,
+		TakesDeletes: in[2]&16 == 16,
+		DiskDelay:    time.Duration(in[3]) * diskDelayUnit,
+		Lease:        binary.LittleEndian.Uint32(in[4:]),
+		Incarnation:  binary.LittleEndian.Uint64(in[8:]),
+		For:          binary.LittleEndian.Uint64(in[16:]),
+		SentAt:       int64(binary.LittleEndian.Uint64(in[24:])),
 	}
 	return nil
 }

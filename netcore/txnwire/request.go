@@ -95,6 +95,16 @@ func (l *Ops) Next(op *Op) bool {
 	return !d.Failed
 }
 
+// OnlyRemoves reports whether all writes in the list are deletions.
+func (l Ops) OnlyRemoves() bool {
+	for op := (Op{}); l.Next(&op); {
+		if op.Kind.Writes() && op.Kind != Delete {
+			return false
+		}
+	}
+	return true
+}
+
 // Request is a transaction. Then runs if all conditions in If hold, and otherwise Else.
 type Request struct {
 	If, Then, Else Ops

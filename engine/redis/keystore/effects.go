@@ -17,7 +17,19 @@ import (
 const (
 	effectGone = 1 << iota
 	effectStamped
+	effectRemoval // only in the first write; earlier releases ignore it
 )
+
+// MarkAsRemoval notes in a list of effects that its commands only remove data. The writes do not
+// show that, because a removal also updates heads and expiries.
+func MarkAsRemoval(effects []byte) {
+	if len(effects) > 0 {
+		effects[0] |= effectRemoval
+	}
+}
+
+// MarkedAsRemoval reports whether MarkAsRemoval was called for a list.
+func MarkedAsRemoval(effects []byte) bool { return len(effects) > 0 && effects[0]&effectRemoval != 0 }
 
 // ErrBadEffects means that stored effects do not decode. It matches engine.ErrCorruption.
 var ErrBadEffects = errors.Join(engine.ErrCorruption, errors.New("malformed effects of a transaction"))

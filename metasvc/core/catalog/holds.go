@@ -16,10 +16,17 @@ import (
 type Holds struct {
 	settle  time.Duration
 	dropped map[int32]int64 // by table: the monotonic time of its drop
+	expired map[int32]bool  // the tables that have expired while they were in dropped
 }
 
 // NewHolds returns holds that know of no drop; see core.Options.DeletionDelay.
-func NewHolds(settle time.Duration) *Holds { return &Holds{settle, map[int32]int64{}} }
+func NewHolds(settle time.Duration) *Holds {
+	return &Holds{settle, map[int32]int64{}, map[int32]bool{}}
+}
+
+// Witnessed reports whether a table has expired after a hold that this process has timed itself.
+// Any other expiry may come from a rolled-back state that lacks the table's recall.
+func (h *Holds) Witnessed(app int32) bool { return h.expired[app] }
 
 const marginSeconds = int64(state.ClockMargin / time.Second)
 
@@ -40,6 +47,9 @@ func (h *Holds) Committed(now control.Now, cmd state.Body, apps []int32) {
 				delete(h.dropped, id)
 			}
 		case *state.ExpireApps:
+			if _, seen := h.dropped[id]; seen {
+				h.expired[id] = true
+			}
 			delete(h.dropped, id)
 		}
 	}

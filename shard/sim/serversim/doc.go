@@ -12,6 +12,7 @@
 //	pushes.go, collections.go   client caches, messages and notifications; large keys
 //	records.go, dialogues.txt   the other native operations and Redis commands, with known results
 //	hoarder.go                  idle connections that hold memory, beside a small budget
+//	fulldisk.go                 deletes while disks have only their reserve left
 //	amplify.go                  transactions whose replies need a reservation
 //	faults.go, operations.go    faults of servers, links and disks; changes of tables
 //

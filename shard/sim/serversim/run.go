@@ -111,6 +111,7 @@ func (w *world) run() {
 	startFaults(w)
 	startOperations(w)
 	startHoarder(w)
+	startCrowding(w)
 	w.sleep(w.storm)
 	w.enter(recovering, &w.troublemakers)
 	w.sleep(settleTime)

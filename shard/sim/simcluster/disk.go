@@ -37,11 +37,12 @@ type Disk struct {
 	syncTime  time.Duration // the mean
 	coldShare float64
 
-	mu     sync.Mutex
-	rand   *rand.Rand
-	delay  time.Duration // of every access
-	stores []*mem.Store  // of the running server
-	fills  int
+	mu      sync.Mutex
+	rand    *rand.Rand
+	delay   time.Duration // of every access
+	stores  []*mem.Store  // of the running server
+	fills   int
+	crowded int64 // see Crowd: the size of the replicas at which half of the reserve is free
 }
 
 func newDisk(dir string, seed uint64, o *Options) *Disk {
@@ -69,6 +70,25 @@ func (d *Disk) Slow(by time.Duration) (heal func()) {
 func (d *Disk) Fill() (heal func()) {
 	d.locked(func() { d.fills++ })
 	return func() { d.locked(func() { d.fills-- }) }
+}
+
+// Crowd has other data take all free space and half of the reserve, until the returned function is
+// called. The space that replicas give up meanwhile is free.
+func (d *Disk) Crowd() (heal func()) {
+	size := d.ReplicaBytes()
+	d.locked(func() { d.crowded = size + 1 })
+	return func() { d.locked(func() { d.crowded = 0 }) }
+}
+
+// ReplicaBytes returns the size of the files of all replicas, also of discarded ones.
+func (d *Disk) ReplicaBytes() (size int64) {
+	files, _ := filepath.Glob(filepath.Join(d.dir, "*", datadir.ReplicasDir, "*", "*", "*")) // the pattern is valid
+	for _, name := range files {
+		if info, err := os.Stat(name); err == nil {
+			size += info.Size()
+		}
+	}
+	return size
 }
 
 // StallStores makes the open stores refuse writes, as when compactions lag behind, until the returned
@@ -213,6 +233,11 @@ func (m *mount) Lock(dir string) (io.Closer, error) {
 func (m *mount) Space(string) (disk.Space, error) {
 	if m.full() {
 		return disk.Space{Total: diskSize}, nil
+	}
+	var crowded int64
+	m.locked(func() { crowded = m.crowded })
+	if crowded > 0 {
+		return disk.Space{Total: diskSize, Available: diskSize/20 + max(crowded-m.ReplicaBytes(), 0)}, nil
 	}
 	return disk.Space{Total: diskSize, Available: diskSize}, nil
 }

@@ -28,7 +28,7 @@ const (
 var advice = map[proto.ErrCode]string{
 	proto.ErrInvalidData: "the request exceeds limits.max_write in the configuration of the replica servers (1MiB by default)",
 	proto.ErrDiskInsufficient: "a disk is full on one of the servers of the partition: `health` shows which, `disk_capacity` how much is left. " +
-		"Free up space there; limits.min_free_disk sets the reserve, log.max_total_size the size of the log",
+		"Free up space there, or delete records; limits.min_free_disk sets the reserve, log.max_total_size the size of the log",
 	proto.ErrBusy: "the server is overloaded, or the table is throttled: see replica.*_throttling* in `get_app_envs`",
 	proto.ErrCapacityExceeded: "too many writes of the partition are in flight: see limits.prepare_window_count and limits.prepare_window_bytes " +
 		"in the configuration of the replica servers",

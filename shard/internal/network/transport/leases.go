@@ -52,7 +52,7 @@ type Server interface {
 	// message; see package stall.
 	DiskSpeed() (slow bool, delay time.Duration)
 	// DiskFull is sent with every lease message.
-	DiskFull() bool
+	DiskFull() (full, takesDeletes bool)
 	// LeasesChanged makes all replicas examine the leases now instead of with their next tick,
 	// which shortens a fail-over.
 	LeasesChanged()
@@ -154,7 +154,8 @@ func (l *Leases) send(to proto.NodeID, m *proto.LeaseMessage) {
 		l.measure(to, m)
 	}
 	if link := l.links.control(to); link != nil && link.up {
-		m.DiskFull, m.Idle = l.server.DiskFull(), l.idle(to)
+		m.DiskFull, m.TakesDeletes = l.server.DiskFull()
+		m.Idle = l.idle(to)
 		_, m.DiskDelay = l.server.DiskSpeed()
 		// A beacon that cannot be sent is a beacon that was lost.
 		_ = link.control(proto.PeerLease, proto.AppendLeaseMessage(nil, m))

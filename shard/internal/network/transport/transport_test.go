@@ -103,9 +103,9 @@ func (s *server) knows(others ...*server) {
 	})
 }
 
-func (s *server) Mute(int64) bool { return s.mute.Load() }
-func (s *server) DiskFull() bool  { return false }
-func (s *server) LeasesChanged()  { s.changes.Add(1) }
+func (s *server) Mute(int64) bool                     { return s.mute.Load() }
+func (s *server) DiskFull() (full, takesDeletes bool) { return false, false }
+func (s *server) LeasesChanged()                      { s.changes.Add(1) }
 
 func (s *server) Silent(node proto.NodeID)             { s.links.Redial(node) }
 func (s *server) ClusterVersion() proto.ClusterVersion { return proto.ClusterVersion(s.version.Load()) }

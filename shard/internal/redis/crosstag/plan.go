@@ -20,6 +20,7 @@ type plan struct {
 	refusal string
 
 	readsStrings bool     // a command may depend on the value of a string
+	mayAdd       bool     // a command may store new data
 	words        [][]byte // words is a buffer for the command that is being added.
 }
 
@@ -98,6 +99,7 @@ func (p *plan) addCommand(words [][]byte, write bool) (isWritingScript bool) {
 	at, problem := cmd.Place(spreadLayout, words)
 	writes, script := cmd.Writes(words), cmd.Group == redis.ScriptGroup
 	p.readsStrings = p.readsStrings || !ignoresStrings(cmd, words)
+	p.mayAdd = p.mayAdd || cmd.MayAdd(words)
 	switch {
 	case problem != "":
 	case cmd.Route == redis.ToTable, at.Keys == 0 && cmd.Group == "":

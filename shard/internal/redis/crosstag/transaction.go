@@ -293,6 +293,9 @@ func (t *Transaction) finishRound(a *attempt, parts []txn.Part) {
 	t.Result, a.isComplete = a.result, true
 	for i := range parts {
 		s := a.shares[parts[i].Range]
+		if s.writes != nil && !a.mayAdd {
+			keystore.MarkAsRemoval(Effects(s.writes))
+		}
 		parts[i].Writes, parts[i].More = s.writes, s.trackPayload
 	}
 }

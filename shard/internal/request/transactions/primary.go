@@ -92,8 +92,9 @@ type Replica interface {
 	HoldsWrites() bool
 	// LacksMembers reports whether its group is too small for the writes of clients.
 	LacksMembers() bool
-	// WriteRefusal returns the reason for which it takes no new write, or proto.ErrOK.
-	WriteRefusal() proto.ErrCode
+	// WriteRefusal returns the reason for which it takes no new write, or proto.ErrOK. A full
+	// disk still takes one that only removes data.
+	WriteRefusal(onlyRemoves bool) proto.ErrCode
 	// TimestampLead returns how far a timestamp may be ahead of the cluster time, or 0 if the table
 	// is not archived and needs no order of timestamps.
 	TimestampLead() time.Duration

@@ -94,13 +94,14 @@ func (x *nativeTransaction) start(v txn.Verdict) {
 	state := t.state
 	own := state.Range()
 	local := !slices.ContainsFunc(x.access.Locks, func(l txn.Lock) bool { return !own.Contains(l.Hash) })
+	refusal := t.replica.WriteRefusal(x.ops.Then.OnlyRemoves() && x.ops.Else.OnlyRemoves())
 	switch {
 	case !local, x.ops.Reservation != 0: // only a coordinator has locks to reserve
 		x.begin(x, x.options())
 	case (v != txn.Proceed || state != before) && !state.Admits(&x.access):
 		state.Wait(&x.access, x.call.Until, x.start)
-	case x.call.To.Code.IsWrite() && t.replica.WriteRefusal() != proto.ErrOK:
-		x.Fail(t.replica.WriteRefusal())
+	case x.call.To.Code.IsWrite() && refusal != proto.ErrOK:
+		x.Fail(refusal)
 	default:
 		t.replica.Writer().Submit(&x.call, &x.id, (*localTransaction)(x), true)
 	}

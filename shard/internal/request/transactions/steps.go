@@ -63,7 +63,7 @@ func (s *step) submit() {
 		code = proto.ErrInvalidState
 		h.shard.schedule(func() { h.Refresh() })
 	} else if s.Kind == txn.Prepare || s.Kind == txn.Decide && len(s.Payload)+len(s.Records) > 0 {
-		code = h.replica.WriteRefusal()
+		code = h.replica.WriteRefusal(s.onlyRemoves())
 		s.Err = code
 	}
 	s.afterTimestamp, s.Degraded = h.observedTimestamp, s.Unblocks && h.replica.LacksMembers() && !plantedbug.Is(txn.IntentsNeedMembers)
@@ -83,6 +83,14 @@ func (s *step) submit() {
 		h.invalidateBatchWatches(s.Payload)
 	}
 	h.replica.Writer().Submit(&call, &id, s, false)
+}
+
+// onlyRemoves reports whether the writes of a Prepare or Decide add no data.
+func (s *step) onlyRemoves() bool {
+	if crosstag.Owns(s.Payload) {
+		return keystore.MarkedAsRemoval(crosstag.Effects(s.Payload))
+	}
+	return txnwire.Ops(s.Payload).OnlyRemoves()
 }
 
 // Evaluate implements writepath.Task.

@@ -30,6 +30,8 @@ const (
 	AsFailed   Aside = ".err"              // with the reason inside
 	AsGarbage  Aside = ".gar"              // discarded by the meta leader
 	AsOriginal Aside = ".disk.migrate.ori" // the replica has moved to another disk
+	// AsExpendable is garbage that is deleted before its retention ends if its disk is nearly full.
+	AsExpendable Aside = ".expendable.gar"
 	// AsQuarantined marks a replica that may hold data which no other has. It has the reason
 	// inside, and only an operator deletes it.
 	AsQuarantined Aside = ".quarantined"
@@ -88,7 +90,7 @@ func IsAside(name string) bool {
 
 // setAsideAs reports whether name is one that SetAside gives for that reason.
 func setAsideAs(name string, why Aside) bool {
-	base, ok := strings.CutSuffix(name, string(why))
+	base, ok := strings.CutSuffix(strings.TrimPrefix(name, emptiedPrefix), string(why))
 	dot := strings.LastIndexByte(base, '.')
 	if !ok || dot < 0 {
 		return false
@@ -130,7 +132,7 @@ func (c *Cleaner) clean(now clustertime.Time, r Retention) (removed int, err err
 		entries, err := os.ReadDir(dir)
 		errs = append(errs, err)
 		for _, e := range entries {
-			for why, keep := range map[Aside]time.Duration{AsFailed: r.Failed, AsOriginal: r.Originals, AsGarbage: r.Garbage} {
+			for why, keep := range map[Aside]time.Duration{AsFailed: r.Failed, AsOriginal: r.Originals, AsGarbage: r.Garbage, AsExpendable: r.Garbage} {
 				// Stamped also if it is kept forever, because the retention may change.
 				path := filepath.Join(dir, e.Name())
 				if !setAsideAs(e.Name(), why) || !c.ages.expired(path, keep, now) || keep == 0 {
@@ -143,6 +145,33 @@ func (c *Cleaner) clean(now clustertime.Time, r Retention) (removed int, err err
 		}
 	}
 	return removed, errors.Join(errs...)
+}
+
+// emptiedPrefix marks an expendable directory whose files are deleted. It stays for its retention,
+// because the log may still have records of the replica; see Set.Explains.
+const emptiedPrefix = "emptied-"
+
+// relieve empties the expendable directories of a disk that is nearly full. It blocks. After an
+// error the next call tries again.
+func (c *Cleaner) relieve(d *Dir) {
+	dir := filepath.Join(d.Path, ReplicasDir)
+	entries, _ := os.ReadDir(dir) // clean reports an error
+	for _, e := range entries {
+		if !setAsideAs(e.Name(), AsExpendable) {
+			continue
+		}
+		path, emptied := filepath.Join(dir, e.Name()), filepath.Join(dir, emptiedPrefix+strings.TrimPrefix(e.Name(), emptiedPrefix))
+		if path != emptied && os.Rename(path, emptied) == nil {
+			delete(c.ages, path)
+			c.logger.Info("deleting a discarded replica early, because its disk is nearly full", zap.String("dir", path))
+		}
+		files, _ := os.ReadDir(emptied)
+		for _, f := range files {
+			if f.Name() != stampFile {
+				_ = os.RemoveAll(filepath.Join(emptied, f.Name()))
+			}
+		}
+	}
 }
 
 // Cleaner removes expired directories. The retention may be changed at run time, from any
@@ -195,11 +224,24 @@ func (c *Cleaner) Run(stop <-chan struct{}) {
 		if !now.Confirmed { // or a server that restarts often would never clean
 			wait = time.Second
 		}
-		select {
-		case <-time.After(wait):
-		case <-c.changed:
-		case <-stop:
+		if !c.await(time.After(wait), stop) {
 			return
+		}
+	}
+}
+
+// await relieves nearly full disks until the next scan is due. It returns false after a stop.
+func (c *Cleaner) await(due <-chan time.Time, stop <-chan struct{}) bool {
+	for {
+		select {
+		case d := <-c.set.nearlyFull:
+			c.relieve(d)
+		case <-due:
+			return true
+		case <-c.changed:
+			return true
+		case <-stop:
+			return false
 		}
 	}
 }

@@ -51,7 +51,7 @@ type Dir struct {
 	replicas map[proto.GPID]struct{} // guarded by Set.mu
 	files    disk.FS                 // nil: none is encrypted
 
-	full      atomic.Bool
+	shortage  atomic.Uint32
 	failed    atomic.Bool // until the process ends, unless the directory was missing and returns
 	away      atomic.Pointer[string]
 	suspect   atomic.Bool               // a store on it failed: probe it soon
@@ -82,11 +82,23 @@ func (d *Dir) Status() Status {
 	switch {
 	case d.failed.Load():
 		return Failed
-	case d.full.Load():
+	case d.Shortage() > Ample:
 		return Full
 	}
 	return Normal
 }
+
+// Shortage says which writes a disk still takes. The values ascend by severity.
+type Shortage uint32
+
+const (
+	Ample     Shortage = iota // all writes
+	InReserve                 // the disk is full, but deletes may use its reserve
+	Exhausted                 // no writes
+)
+
+// Shortage returns the result of the last check.
+func (d *Dir) Shortage() Shortage { return Shortage(d.shortage.Load()) }
 
 // Waiting returns how long the current check or probe of the disk has taken; 0 without one.
 func (d *Dir) Waiting() time.Duration {
@@ -124,6 +136,8 @@ type Set struct {
 
 	secrets secrets
 
+	nearlyFull chan *Dir // from Health.Watch to the Cleaner
+
 	// Findings of the start, which are read only then.
 	partial bool // a data directory that the server has used is not in its configuration
 	traces  traces
@@ -131,7 +145,7 @@ type Set struct {
 
 // NewSet makes a set of directories, of which nothing is known yet; see Open and Scan.
 func NewSet(specs []Spec) *Set {
-	s := &Set{FS: disk.OS(), tables: map[proto.GPID]proto.TableIdentity{}}
+	s := &Set{FS: disk.OS(), tables: map[proto.GPID]proto.TableIdentity{}, nearlyFull: make(chan *Dir)}
 	for _, spec := range WithTags(specs...) {
 		s.dirs = append(s.dirs, newDir(spec))
 	}

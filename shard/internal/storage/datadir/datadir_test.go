@@ -46,14 +46,14 @@ func TestPlacement(t *testing.T) {
 			t.Errorf("step %d: on %s, want %s", i, got, step.want)
 		}
 	}
-	d.dirs[0].full.Store(true)
+	d.dirs[0].shortage.Store(uint32(InReserve))
 	d.dirs[1].failed.Store(true)
 	for i := range int32(4) {
 		if got := place(4, i); got != "disk3" {
 			t.Errorf("on %s, which is not in order", got)
 		}
 	}
-	d.dirs[2].full.Store(true)
+	d.dirs[2].shortage.Store(uint32(Exhausted))
 	if got := place(5, 0); got != "" || d.CanPlace() {
 		t.Errorf("on %s, and none is in order", got)
 	}
@@ -190,18 +190,18 @@ func TestWatermark(t *testing.T) {
 		}
 	}
 	s := NewHealth(fsys, 0, NewSet([]Spec{{Path: "/d"}, {Path: "/e"}}), "/d", zap.NewNop())
-	s.Dirs()[1].full.Store(true)
+	s.Dirs()[1].shortage.Store(uint32(Exhausted))
 	s.update()
 	if s.FullFor("disk1") || !s.FullFor("disk2") {
 		t.Error("a full disk counts for the replicas on it")
 	}
-	s.Heard(proto.NodeID{7}, true)
-	s.Dirs()[1].full.Store(false)
+	s.Heard(proto.NodeID{7}, true, false)
+	s.Dirs()[1].shortage.Store(uint32(Ample))
 	s.update()
-	if s.Full() || !s.AnyFull([]proto.NodeID{{1}, {7}}) || s.AnyFull([]proto.NodeID{{1}}) {
+	if s.Full() || s.ShortageOf([]proto.NodeID{{1}, {7}}) != Exhausted || s.ShortageOf([]proto.NodeID{{1}}) != Ample {
 		t.Error("a node that is full")
 	}
-	s.Heard(proto.NodeID{7}, false)
+	s.Heard(proto.NodeID{7}, false, false)
 	if s.Degraded() {
 		t.Error("trouble stays")
 	}

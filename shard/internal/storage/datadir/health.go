@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"math"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -20,7 +21,8 @@ import (
 // Replicas on a full disk reject writes with ERR_DISK_INSUFFICIENT. Reads continue, nothing is
 // quarantined, and writes resume when there is space. (Reads stop if a store ran out of space
 // before the watermark was noticed and writes had been acknowledged before they were applied; see
-// package apply.)
+// package apply.) Deletes need space before they free any, so they may use the reserve, down to a
+// floor that is kept for the log and for compactions.
 //
 // Three mechanisms provide this. First, the watermark: free space is checked every second, and
 // below the watermark replicas reject writes while there is still room for the accepted ones.
@@ -33,8 +35,8 @@ import (
 //
 // So one full server blocks writes in all its groups. The meta leader sees all disks, and after a
 // while removes such a member if enough healthy members remain, handing over a primary first. The
-// member returns when there is space. Until then, or if removal is not possible, no replica is
-// discarded: that would free nothing on the disk and lose copies when they matter.
+// member returns when there is space. Until then its replica is kept, because copies matter now,
+// unless the others have shrunk by deletes that it has missed.
 //
 // A probe detects failed disks: a small file is written, synced and removed every few seconds, and
 // at once after a store got an I/O error. The replicas on a disk that fails its probe are marked
@@ -51,12 +53,12 @@ type Health struct {
 	logs    *Dir
 	logger  *zap.Logger
 
-	full     atomic.Bool // any disk of this server
-	alert    atomic.Bool // see ProbeOften
-	degraded atomic.Bool // a disk of this or of another server is full
+	worst    atomic.Uint32 // the Shortage among the working disks of this server
+	alert    atomic.Bool   // see ProbeOften
+	degraded atomic.Bool   // a disk of this or of another server is full
 
 	mu    sync.Mutex
-	nodes map[proto.NodeID]struct{} // others that are full
+	nodes map[proto.NodeID]Shortage // others that are full
 }
 
 const (
@@ -65,6 +67,8 @@ const (
 	// probeEvery is the number of checks per probe.
 	probeEvery = 10
 	probeFile  = ".probe"
+	// floorShare is the part of the reserve that deletes leave free.
+	floorShare = 4
 )
 
 // NewHealth returns a monitor for the directories of set and the log directory. It keeps reserve
@@ -72,7 +76,7 @@ const (
 func NewHealth(fsys disk.FS, reserve int64, set *Set, logs string, logger *zap.Logger) *Health {
 	return &Health{
 		fs: fsys, reserve: reserve, set: set, logs: newDir(Spec{Path: logs}), logger: logger,
-		OnFailure: func(*Dir, error) {}, OnChange: func() {}, nodes: map[proto.NodeID]struct{}{},
+		OnFailure: func(*Dir, error) {}, OnChange: func() {}, nodes: map[proto.NodeID]Shortage{},
 	}
 }
 
@@ -99,6 +103,12 @@ func (h *Health) Watch(d *Dir, stop <-chan struct{}) {
 		d.busy.Store(&began)
 		h.Look(d)
 		h.keepReserve(d)
+		if d != h.logs && h.nearlyFull(d) {
+			select {
+			case h.set.nearlyFull <- d:
+			default: // the Cleaner is busy, and the next look tries again
+			}
+		}
 		if ownDisk && (looks%probeEvery == 0 || d.suspect.Swap(false) || h.alert.Load()) {
 			h.probe(d)
 		}
@@ -134,21 +144,34 @@ func (h *Health) Look(d *Dir) {
 	}
 	d.capacity.Store(have.Total)
 	d.available.Store(have.Available)
-	low := have.Available < h.watermark(have.Total)
-	if d.full.Swap(low) == low {
+	shortage, log, message := Ample, h.logger.Error, ""
+	switch reserve := h.watermark(have.Total); {
+	case have.Available < reserve/floorShare:
+		shortage, message = Exhausted, "disk is full: rejecting writes, also deletes; limits.min_free_disk sets the reserve"
+	case have.Available < reserve:
+		shortage, message = InReserve, "disk is full: rejecting writes other than deletes; limits.min_free_disk sets the reserve"
+	default:
+		log, message = h.logger.Info, "disk has free space again: accepting writes"
+	}
+	if d.shortage.Swap(uint32(shortage)) == uint32(shortage) {
 		return
 	}
-	if low {
-		h.logger.Error("disk is full: rejecting writes; limits.min_free_disk sets the reserve", zap.String("dir", d.Path), zap.Int64("available", have.Available))
-	} else {
-		h.logger.Info("disk has free space again: accepting writes", zap.String("dir", d.Path), zap.Int64("available", have.Available))
-	}
+	log(message, zap.String("dir", d.Path), zap.Int64("available", have.Available))
 	h.update()
 	h.OnChange()
 }
 
 // watermark is the free space below which a disk of that size counts as full.
 func (h *Health) watermark(total int64) int64 { return min(total/10, h.reserve) }
+
+// nearlyFull reports whether a disk is full or has less than twice its reserve. Space is saved from
+// then on, so that writes that have resumed do not stop again at once.
+func (h *Health) nearlyFull(d *Dir) bool {
+	return d.Shortage() > Ample || d.Available() < 2*h.watermark(d.Capacity())
+}
+
+// LogsNearlyFull is nearlyFull for the disk of the logs.
+func (h *Health) LogsNearlyFull() bool { return h.nearlyFull(h.logs) }
 
 // probe writes to a directory to check that it works. For the logs only the duration counts: their
 // errors show in their own writes.
@@ -185,11 +208,11 @@ func (h *Health) Suspect(tag string) {
 }
 
 // MetNoSpace records an ENOSPC in the data directory with that tag, or in the log directory for "".
-// The disk counts as full until the next check.
+// The disk counts as exhausted until the next check.
 func (h *Health) MetNoSpace(tag string) {
 	for _, d := range h.Dirs() {
 		if d.Tag == tag {
-			d.full.Store(true)
+			d.shortage.Store(uint32(Exhausted))
 		}
 	}
 	h.update()
@@ -198,19 +221,26 @@ func (h *Health) MetNoSpace(tag string) {
 func (h *Health) update() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	full := slices.ContainsFunc(h.Dirs(), func(d *Dir) bool { return d.full.Load() && !d.failed.Load() })
-	h.full.Store(full)
-	h.degraded.Store(full || len(h.nodes) > 0)
+	worst := Ample
+	for _, d := range h.Dirs() {
+		if !d.failed.Load() {
+			worst = max(worst, d.Shortage())
+		}
+	}
+	h.worst.Store(uint32(worst))
+	h.degraded.Store(worst > Ample || len(h.nodes) > 0)
 }
 
-// Heard records whether another server reports a full disk.
-func (h *Health) Heard(node proto.NodeID, full bool) {
+// Heard records whether another server reports a full disk, and whether that takes deletes.
+func (h *Health) Heard(node proto.NodeID, full, takesDeletes bool) {
 	if !full && !h.degraded.Load() {
 		return
 	}
 	h.mu.Lock()
-	if full {
-		h.nodes[node] = struct{}{}
+	if full && takesDeletes {
+		h.nodes[node] = InReserve
+	} else if full {
+		h.nodes[node] = Exhausted
 	} else {
 		delete(h.nodes, node)
 	}
@@ -223,22 +253,49 @@ func (h *Health) Heard(node proto.NodeID, full bool) {
 func (h *Health) Degraded() bool { return h.degraded.Load() }
 
 // Full reports whether any disk of this server is full.
-func (h *Health) Full() bool { return h.full.Load() }
+func (h *Health) Full() bool { return h.Worst() > Ample }
 
-// LogsFull reports whether the disk of the logs is full.
-func (h *Health) LogsFull() bool { return h.logs.full.Load() }
+// Worst returns the worst shortage among the disks of this server.
+func (h *Health) Worst() Shortage { return Shortage(h.worst.Load()) }
+
+// LogsShortage returns the shortage of the disk of the logs.
+func (h *Health) LogsShortage() Shortage { return h.logs.Shortage() }
+
+// SpareReserve returns the bytes that background work may write to any disk: half of the least free
+// space above the floor.
+func (h *Health) SpareReserve() int64 {
+	least := int64(math.MaxInt64)
+	for _, d := range h.Dirs() {
+		if !d.failed.Load() {
+			least = min(least, d.Available()-h.watermark(d.Capacity())/floorShare)
+		}
+	}
+	return least / 2
+}
 
 // FullFor reports whether replicas in the data directory with that tag lack space: there, or for
 // the logs.
-func (h *Health) FullFor(tag string) bool {
-	return h.full.Load() && slices.ContainsFunc(h.Dirs(), func(d *Dir) bool { return (d.Tag == "" || d.Tag == tag) && d.full.Load() })
+func (h *Health) FullFor(tag string) bool { return h.ShortageFor(tag) > Ample }
+
+// ShortageFor returns the worse shortage of the data directory with that tag and of the logs.
+func (h *Health) ShortageFor(tag string) Shortage {
+	if !h.Full() {
+		return Ample
+	}
+	if d := h.set.ByTag(tag); d != nil {
+		return max(d.Shortage(), h.logs.Shortage())
+	}
+	return h.logs.Shortage()
 }
 
-// AnyFull reports whether one of these servers said that it is full.
-func (h *Health) AnyFull(nodes []proto.NodeID) bool {
+// ShortageOf returns the worst shortage that one of these servers has reported.
+func (h *Health) ShortageOf(nodes []proto.NodeID) (worst Shortage) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.ContainsFunc(nodes, func(n proto.NodeID) bool { _, ok := h.nodes[n]; return ok })
+	for _, n := range nodes {
+		worst = max(worst, h.nodes[n])
+	}
+	return worst
 }
 
 // Report describes the data directories to the meta servers, and with logs also that of the logs.

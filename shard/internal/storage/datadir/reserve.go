@@ -80,7 +80,7 @@ func (h *Health) keepReserve(d *Dir) {
 	replicas := int64(len(d.replicas))
 	h.set.mu.Unlock()
 	want := min(reserveBase+replicas*reservePerReplica, d.Capacity()/20)
-	if size >= want || d.full.Load() || d.Available() < h.watermark(d.Capacity())+2*want {
+	if size >= want || d.Shortage() > Ample || d.Available() < h.watermark(d.Capacity())+2*want {
 		return
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o644)

@@ -82,7 +82,7 @@ func (t *traces) note(d *Dir, dir, name string) {
 		}
 		return
 	}
-	if id, _, ok := strings.Cut(name, replicaSuffix+"."); ok {
+	if id, _, ok := strings.Cut(strings.TrimPrefix(name, emptiedPrefix), replicaSuffix+"."); ok {
 		if g, ok := ParseGPID(id); ok {
 			t.Aside[g] = true
 		}

@@ -9,7 +9,9 @@ package offline
 import (
 	"errors"
 	"maps"
+	"os"
 	"slices"
+	"unicode"
 
 	"go.uber.org/zap"
 
@@ -89,7 +91,8 @@ func (r *Replicas) Discard(dir datadir.Replica, d proto.Discard) {
 	}
 	r.remove(g, func() error {
 		record, err := dir.ReadRecord()
-		if kept = record.Ballot > d.Ballot; kept || err != nil {
+		kept = record.Ballot > d.Ballot || d.AboveBytes > 0 && !r.Server.fillsDisk(dir, d.AboveBytes)
+		if kept || err != nil {
 			return err
 		}
 		if reason, err = r.Server.closedQuarantineReason(&d, dir, &record); err != nil {
@@ -98,11 +101,15 @@ func (r *Replicas) Discard(dir datadir.Replica, d proto.Discard) {
 		if reason != "" {
 			return dir.SetAside(datadir.AsQuarantined, reason)
 		}
+		if d.Expendable {
+			return dir.SetAside(datadir.AsExpendable, "")
+		}
 		return dir.SetAside(datadir.AsGarbage, "")
 	}, func(err error) {
 		switch {
 		case err != nil:
 			r.Logger.Error("cannot discard replica", zap.Stringer("gpid", g), zap.Error(err))
+		case kept && d.AboveBytes > 0: // the leader repeats this order while the disk is full
 		case kept:
 			r.Logger.Info("not discarding a replica of a newer ballot", zap.Stringer("gpid", g))
 		default:
@@ -115,6 +122,21 @@ func (r *Replicas) Discard(dir datadir.Replica, d proto.Discard) {
 			r.Server.Changed()
 		}
 	})
+}
+
+// fillsDisk reports whether a replica is on a full disk, with a store above a size. It blocks.
+func (s *Server) fillsDisk(dir datadir.Replica, above int64) bool {
+	if d := s.Dirs.ByTag(dir.Tag); d == nil || d.Status() != datadir.Full {
+		return false
+	}
+	files, _ := os.ReadDir(dir.Store()) // an error keeps the replica
+	for _, f := range files {
+		// LOG, MANIFEST and OPTIONS hold no records, and the members' sizes leave them out.
+		if info, err := f.Info(); err == nil && !unicode.IsUpper(rune(f.Name()[0])) {
+			above -= info.Size()
+		}
+	}
+	return above < 0
 }
 
 // Quarantine sets a replica aside until an operator removes it.
