@@ -13,6 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
@@ -33,8 +36,14 @@ func remedyValue(i int) []byte {
 func (o *operator) compact() []*onebox.Node {
 	o.t.Helper()
 	o.Settle()
+	o.compactTable(table)
+	return o.members(len(o.Replicas()))
+}
+
+func (o *operator) compactTable(name string) {
+	o.t.Helper()
 	a := admin.New(o.client)
-	o.Must(a.StartManualCompact(o.t.Context(), table, admin.CompactSpec{}))
+	o.Must(a.StartManualCompact(o.t.Context(), name, admin.CompactSpec{}))
 	testenv.Succeeds(o.t, "the compaction", func() error {
 		jobs, err := a.Jobs(o.t.Context())
 		if err == nil && slices.ContainsFunc(jobs, func(j admin.Job) bool { return !j.IsEnded() }) {
@@ -42,7 +51,6 @@ func (o *operator) compact() []*onebox.Node {
 		}
 		return err
 	})
-	return o.members(len(o.Replicas()))
 }
 
 // members waits until the partition has so many members, and returns them with the primary first.
@@ -96,11 +104,45 @@ func remedyHungAndFullDisk(o *operator) {
 	thaw()
 	o.awaitHealthy()
 
-	ballast := filepath.Join(disk.path, "ballast")
-	fill(o.t, disk.path, ballast, 16<<20)
-	o.sees(problem.DiskFull, server)
-	o.sees(problem.PartitionUnwritable, "full disk")
-	o.Must(os.Remove(ballast))
+	// Each remedy frees about 24 MiB, and the disk lacks 8 MiB.
+	const records, lacking = 48, 8 << 20
+	value := make([]byte, 512<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
+	each := func(name string, f func(tb *clientlib.Table, key []byte) error) {
+		tb, err := o.client.OpenTable(o.t.Context(), name)
+		o.Must(err)
+		for i := range records {
+			testenv.Succeeds(o.t, "a write to "+name, func() error { return f(tb, remedyKey(i)) })
+		}
+	}
+	for _, name := range []string{"deleted", "dropped"} {
+		o.shell.Succeeds(o.t, "pegasus-shell create "+name+" -p 1 -r 1")
+		each(name, func(tb *clientlib.Table, key []byte) error {
+			rand.Shuffle(len(value), func(i, j int) { value[i], value[j] = value[j], value[i] })
+			return tb.Set(o.t.Context(), key, sortKey, value)
+		})
+		o.compactTable(name)
+	}
+	var space unix.Statfs_t
+	o.Must(unix.Statfs(disk.path, &space))
+	reserve := int64(space.Blocks) * space.Bsize / 10
+	leave := func(ballast string, left int64) {
+		fill(o.t, disk.path, filepath.Join(disk.path, ballast), left)
+		o.sees(problem.DiskFull, server)
+		o.sees(problem.PartitionUnwritable, "full disk")
+	}
+
+	leave("first", reserve-lacking)
+	o.shell.Succeeds(o.t, o.command("app_stat -u"), "deleted")
+	each("deleted", func(tb *clientlib.Table, key []byte) error { return tb.Del(o.t.Context(), key, sortKey) })
+	o.awaitHealthy()
+
+	leave("second", reserve-lacking)
+	o.runs("drop dropped --reserve_seconds 1 --yes")
+	o.awaitHealthy()
+
+	leave("third", 16<<20)
+	o.Must(os.Remove(filepath.Join(disk.path, "third")))
 }
 
 func remedyFailedDisks(o *operator) {

@@ -143,8 +143,9 @@ var (
 		Meaning: "Writes to the log of a replica server take much longer than on most other servers.",
 		Remedy:  "Check the device, its I/O limits and other processes that use it. The server is readmitted by itself when the disk is fast again."})
 	DiskFull = define(Kind{Name: "disk_full", Severity: critical,
-		Meaning: "The disk has too little free space, and the server rejects writes.",
-		Remedy:  "Free space on the disk, or add disks or servers."})
+		Meaning: "The disk has too little free space, and the server rejects writes. Deletes may use the reserve.",
+		Remedy: "Delete unrelated files from the disk, or enlarge it. On a replica server you can also delete records, " +
+			"or run `drop TABLE --reserve_seconds 1`; `app_stat -u` shows the largest tables. Writes resume by themselves."})
 	DiskFailed = define(Kind{Name: "disk_failed", Severity: critical,
 		Meaning: "The disk returns I/O errors or is missing.",
 		Remedy: "Remount or replace the disk, and restart the server. A replica server with a new disk also needs `add_disk` with the old tag, " +
