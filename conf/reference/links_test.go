@@ -41,7 +41,6 @@ var (
 	markdownCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 	markdownLink = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading      = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
 	pageMention  = regexp.MustCompile(`(https?://\S*?)?[\w./-]*\w\.md\b(#[\w-]+)?`)
 )
 
@@ -59,7 +58,7 @@ func resolve(target string) error {
 		return err
 	}
 	for _, m := range heading.FindAllStringSubmatch(string(text), -1) {
-		if strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor {
+		if anchorOf(m[1]) == anchor {
 			return nil
 		}
 	}
