@@ -11,8 +11,7 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// Procedure is a list of numbered steps. For each step, it has the code in it: every indented line,
-// fenced block and inline span, in the page's order. Tables do not count.
+// Procedure is a list of numbered steps. For each step, it has the result of CodeIn.
 type Procedure [][]string
 
 // Procedures returns the procedures of the pages under operate, by names such as
@@ -74,13 +73,14 @@ func parseProcedures(page string) map[string]Procedure {
 	all := map[string]Procedure{}
 	for name, texts := range steps {
 		for _, text := range texts {
-			all[name] = append(all[name], codeIn(text))
+			all[name] = append(all[name], CodeIn(text))
 		}
 	}
 	return all
 }
 
-func codeIn(text string) (all []string) {
+// CodeIn returns the indented lines, fenced blocks and inline spans of a text, outside of tables.
+func CodeIn(text string) (all []string) {
 	text = fencedBlock.ReplaceAllStringFunc(text, func(block string) string { return indentation.ReplaceAllString(block, "") })
 	for _, m := range code.FindAllStringSubmatch(text, -1) {
 		if found := m[1] + m[2] + strings.Join(strings.Fields(m[3]), " "); found != "" {

@@ -11,6 +11,7 @@ import (
 	"pegasus/conf/onebox"
 	"pegasus/conf/reference"
 	"pegasus/conf/testcluster/netlab"
+	"pegasus/netcore/testenv"
 )
 
 // inGate are the procedures of `make test-system`, which may take two minutes together.
@@ -92,7 +93,22 @@ var exampleAddress = regexp.MustCompile(`\b10\.0\.0\.(\d)\b`)
 // oldnew are pairs of a placeholder and its value. The address 10.0.0.N becomes the host dbN.
 func (p *procedure) Code(text string, oldnew ...string) string {
 	p.t.Helper()
-	pieces := p.steps[p.number-1]
+	code := p.find(p.steps[p.number-1], text)
+	p.taken[code] = true
+	return substitute(code, oldnew)
+}
+
+// Elsewhere is Code for the whole page, such as the example to which a step refers.
+func (p *procedure) Elsewhere(text string, oldnew ...string) string {
+	p.t.Helper()
+	name, _, _ := strings.Cut(p.name, "#")
+	page, err := os.ReadFile(testenv.Root("conf/docs/operate", name))
+	testenv.Must(p.t, err)
+	return substitute(p.find(reference.CodeIn(string(page)), text), oldnew)
+}
+
+func (p *procedure) find(pieces []string, text string) string {
+	p.t.Helper()
 	i := slices.Index(pieces, text)
 	if i < 0 {
 		i = slices.IndexFunc(pieces, func(code string) bool { return strings.Contains(code, text) })
@@ -100,8 +116,12 @@ func (p *procedure) Code(text string, oldnew ...string) string {
 	if i < 0 {
 		p.t.Fatalf("%s, step %d: no %q in %q", p.name, p.number, text, pieces)
 	}
-	p.taken[pieces[i]] = true
-	return exampleAddress.ReplaceAllString(strings.NewReplacer(oldnew...).Replace(pieces[i]), "db$1")
+	return pieces[i]
+}
+
+func substitute(code string, oldnew []string) string {
+	code = strings.TrimPrefix(strings.TrimPrefix(code, "$ "), "> ") // prompts
+	return exampleAddress.ReplaceAllString(strings.NewReplacer(oldnew...).Replace(code), "db$1")
 }
 
 // Skip accepts pieces of the current step that are nothing to run: names, or the commands of an

@@ -1,45 +1,46 @@
 package procedures
 
 import (
-	"fmt"
 	"os"
+	"os/exec"
+	"strings"
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/site"
 	"pegasus/conf/onebox"
+	"pegasus/conf/version"
 	"pegasus/netcore/testenv"
 )
 
-// Both packages hold the programs under test, so these tests show the page's commands and their
-// order. `make upgrade-test` takes the same steps with a real earlier release.
+// newRelease is the number of a package with the sources under test. `make upgrade-test` takes the
+// same steps with a real earlier release, whose formats differ.
+const newRelease = "99.0.0"
 
-// installPackage runs the command of a step on every host.
-func installPackage(t *testing.T, s *site.Site, command, file string) {
+// copyPackages gives every host the packages of the running release, as OLD, and of newRelease.
+func copyPackages(t *testing.T, s *site.Site) {
 	t.Helper()
+	dir := t.TempDir()
+	build := exec.Command("go", "build", "-o", dir+"/", "-ldflags=-s -X pegasus/conf/version.given="+newRelease,
+		"pegasus/metasvc/pegasus-meta", "pegasus/shard/pegasus-replica")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", build, err, out)
+	}
 	for _, h := range s.Hosts {
-		testenv.Must(t, os.Symlink(onebox.Daemons(t), h.Path(file)))
-		h.Run(command)
+		testenv.Must(t, os.Symlink(onebox.Daemons(t), h.Path("pegasus_OLD_amd64.deb")))
+		testenv.Must(t, os.Symlink(dir, h.Path("pegasus_"+newRelease+"_amd64.deb")))
 	}
 }
 
-// wantRestarts fails the test unless f replaces the process of every server of a kind.
-func wantRestarts(t *testing.T, s *site.Site, r site.Role, f func()) {
+func wantUpgradedServers(t *testing.T, s *site.Site, want int) {
 	t.Helper()
-	before := map[*site.Host]int{}
-	for _, h := range s.With(r) {
-		before[h] = h.PID(r)
-	}
-	f()
-	for h, pid := range before {
-		if now := h.PID(r); now == pid || now == 0 {
-			t.Errorf("the %s server of %s had process %d, and has %d", r, h.Name, pid, now)
-		}
+	if out := s.Await("pegasus-shell server_info"); strings.Count(out, `"version":"`+newRelease) != want {
+		t.Fatalf("want %d servers of release %s:\n%s", want, newRelease, out)
 	}
 }
 
 // restartReplicas is the first command of upgrades.md, to which other pages refer.
 func restartReplicas(s *site.Site) {
-	s.Shell(`upgrade --yes --restart 'ssh "$PEGASUS_HOST" sudo systemctl restart pegasus-replica'`)
+	s.Shell(`upgrade --restart 'ssh "$PEGASUS_HOST" sudo systemctl restart pegasus-replica'`)
 }
 
 func restartServers(s *site.Site) {
@@ -49,11 +50,12 @@ func restartServers(s *site.Site) {
 
 func TestRollingUpgradeInterruptsNoClient(t *testing.T) {
 	follow(t, "upgrades.md#rolling-upgrade", site.Options{}, func(s *site.Site, p *procedure) {
-		var program, release string
-		_, err := fmt.Sscan(s.Hosts[0].Run("pegasus-replica --version"), &program, &release)
-		testenv.Must(t, err)
+		copyPackages(t, s)
 		p.Step(1)
-		installPackage(t, s, p.Code("apt install", "1.7.0", "NEW"), "pegasus_NEW_amd64.deb")
+		for _, h := range s.Hosts {
+			h.Run(p.Code("apt install", version.Number(), newRelease))
+		}
+		wantUpgradedServers(t, s, 0)
 		p.Step(2)
 		for _, h := range s.Hosts {
 			s.Await("pegasus-shell "+p.Code("meta_members"), `(?s)(`+p.Code("alive")+`.*){3}`)
@@ -61,19 +63,28 @@ func TestRollingUpgradeInterruptsNoClient(t *testing.T) {
 			s.Leader()
 		}
 		p.Step(3)
-		wantRestarts(t, s, site.Replica, func() { s.Run(p.Code("pegasus-shell upgrade", "1.7.0", release), "--yes") })
+		s.Run(p.Code("pegasus-shell upgrade", version.Number(), newRelease))
+		wantUpgradedServers(t, s, 6)
 		s.Load.WantNoErrors()
 	})
 }
 
 func TestRollbackInterruptsNoClient(t *testing.T) {
 	follow(t, "upgrades.md#roll-back", site.Options{}, func(s *site.Site, p *procedure) {
+		copyPackages(t, s)
+		for _, h := range s.Hosts {
+			h.Run("apt install ./pegasus_" + newRelease + "_amd64.deb")
+		}
+		restartServers(s)
+		wantUpgradedServers(t, s, 6)
 		const unknownKey = "limits.of_a_later_release"
 		for _, h := range s.Hosts {
 			h.Set(site.Replica, unknownKey+" = 1")
 		}
 		p.Step(1)
-		installPackage(t, s, p.Code("apt install"), "pegasus_OLD_amd64.deb")
+		for _, h := range s.Hosts {
+			h.Run(p.Code("apt install"))
+		}
 		p.Step(2)
 		for _, h := range s.Hosts {
 			check := "pegasus-replica --config /etc/pegasus/replica.toml " + p.Code("--check-config")
@@ -82,9 +93,10 @@ func TestRollbackInterruptsNoClient(t *testing.T) {
 			h.Run(check)
 		}
 		p.Step(3)
-		wantRestarts(t, s, site.Replica, func() { s.Run(p.Code("pegasus-shell upgrade"), "--yes") })
+		s.Run(p.Code("pegasus-shell upgrade"))
 		p.Step(4)
 		s.RestartMetas()
+		wantUpgradedServers(t, s, 0)
 		s.Load.WantNoErrors()
 	})
 }
