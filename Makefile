@@ -201,11 +201,10 @@ planted-fresh: ## the same search with seeds that nobody has run before
 mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that no test notices (MUTATE="-n 60 -seed 2")
 	go run ./.ci/mutate $(MUTATE) $(PACKAGES)
 
-faults: deps ## every fault scenario on real clusters, random faults for SECONDS, FAILOVERS=100 under load, fail-over times
-	@sh .ci/deps faults
+faults: test-deps ## every fault scenario and every procedure of the manual on real clusters, random faults for SECONDS, FAILOVERS=100 under load, fail-over times
 	PEGASUS_FAULTS_SECONDS=$(SECONDS) PEGASUS_FAULTS_FAILOVERS=$(FAILOVERS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) \
 		go test -count=1 -v -timeout $$(($(SECONDS) + 15 * $(FAILOVERS) + 4200))s \
-		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/e2e/faults ./clientlib/e2e/keymoves
+		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/e2e/faults ./clientlib/e2e/keymoves ./clientlib/e2e/procedures
 
 faults-large: ## SERVERS=50 real servers in three zones: lose a zone, bring it back, restart each server
 	@PEGASUS_FAULTS_SERVERS=$(SERVERS) $(MAKE) --no-print-directory faults RUN=TestManyServers
