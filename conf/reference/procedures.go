@@ -14,8 +14,8 @@ import (
 // Procedure is a list of numbered steps. For each step, it has the result of CodeIn.
 type Procedure [][]string
 
-// Procedures returns the procedures of the pages under operate, by names such as
-// "tls.md#renew-certificates". The second one below a heading has the suffix "/2".
+// Procedures returns the procedures of the pages under operate, by the page's file name, "#" and
+// the anchor of their heading. The second one below a heading has the suffix "/2".
 func Procedures(t testing.TB) map[string]Procedure {
 	t.Helper()
 	pages, err := filepath.Glob(testenv.Root("conf/docs/operate/*.md"))
