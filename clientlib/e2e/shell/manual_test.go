@@ -67,6 +67,8 @@ var elsewhere = []struct{ begins, reason string }{
 	{"helm ", "needs Kubernetes"},
 	{"kubectl ", "needs Kubernetes"},
 	{"pegasus-shell upgrade", "TestUpgrade"},
+	{"pegasus-shell user add prometheus", "TestPrometheusScrapesEveryServer"},
+	{"pegasus-shell grant prometheus", "TestPrometheusScrapesEveryServer"},
 	{"pegasus-replica --config FILE --disk-gone", "needs a lost disk; tests of shard/internal/storage/datadir"},
 	{"pegasus-replica mlog_dump --detailed --input=DIR", "needs undecided writes; TestLastWriteIsSavedBeforeLearning"},
 	{"pegasus-meta --config FILE", "needs lost metas; tests of metasvc and clientlib/e2e/faults"},
