@@ -16,7 +16,7 @@ import (
 
 // inGate are the procedures of `make test-system`, which may take two minutes together.
 // `make faults` runs all.
-var inGate = []string{"split.md#split-a-table", "tls.md#renew-certificates"}
+var inGate = []string{uninstalled, "integrity.md#when-every-copy-is-damaged", "split.md#split-a-table"}
 
 // uninstalled is the procedure that begins with empty hosts.
 const uninstalled = "deployment.md#deployment"

@@ -81,6 +81,9 @@ func TestReplacingTheAuthorityNeedsNoRestart(t *testing.T) {
 		p.Skip("authorities")
 		s.Run(p.Code("cat "))
 		installAuthorities()
+		eachServer(s, func(h *site.Host, r site.Role) {
+			testenv.Eventually(t, h.Address(r)+" to load both authorities", func() bool { return strings.Contains(h.Log(r), "the TLS files have changed") })
+		})
 		p.Step(2)
 		copyToHosts(s, "next", "server.pem", "server.key")
 		roots := x509.NewCertPool()
