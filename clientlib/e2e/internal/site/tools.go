@@ -47,7 +47,8 @@ var tools = map[string]func(s *Site, h *Host, args []string) (string, error){
 	// systemctl starts and stops the servers as child processes. daemon-reload does nothing.
 	"systemctl": func(_ *Site, h *Host, args []string) (_ string, err error) {
 		for _, unit := range args[1:] {
-			switch r := Role(strings.TrimPrefix(unit, "pegasus-")); args[0] {
+			r := Role(strings.TrimPrefix(unit, "pegasus-"))
+			switch args[0] {
 			case "start", "enable":
 				err = errors.Join(err, h.start(r))
 			case "stop", "disable":
@@ -106,7 +107,8 @@ func (s *Site) serveTool(call []string) {
 	}
 	h, _ := s.host(call[1]) // nil for the workstation
 	out, err := tools[name](s, h, args)
-	if out = "0\n" + out; err != nil {
+	out = "0\n" + out
+	if err != nil {
 		out = fmt.Sprintln("1\n", err)
 	}
 	_ = os.WriteFile(s.Path("tools", reply), []byte(out), 0o600) // fails only if the caller has ended
