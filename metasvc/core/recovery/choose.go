@@ -15,7 +15,8 @@ type Candidate struct {
 // ChooseReplica picks the replica with which a partition continues. Every replica holds a prefix of
 // the history, and members have all acknowledged writes. So it considers the replicas that have
 // prepared the highest decree that any knows to be committed, and prefers the highest ballot, then
-// a primary, then the highest prepared decree.
+// a primary, then the highest prepared decree. The committed decree breaks a tie, because a replica
+// that has committed more than the chosen one is quarantined.
 func ChooseReplica(list []Candidate) (best proto.NodeID, highest proto.Ballot) {
 	committed := proto.Decree(0)
 	for i := range list {
@@ -35,7 +36,7 @@ func ChooseReplica(list []Candidate) (best proto.NodeID, highest proto.Ballot) {
 			continue
 		}
 		if with == nil || cmp.Or(cmp.Compare(r.Ballot, with.Ballot), cmp.Compare(primary(r), primary(with)),
-			cmp.Compare(r.Prepared, with.Prepared)) > 0 {
+			cmp.Compare(r.Prepared, with.Prepared), cmp.Compare(r.Committed, with.Committed)) > 0 {
 			best, with = list[i].Node, r
 		}
 	}
