@@ -205,6 +205,11 @@ func TestRecoverBringsBackATableThatOldMetaStateLacks(t *testing.T) {
 		s.Await(asCluster + p.Code("recover") + " --yes -s " + strings.Join(servers, ","))
 		s.Await(asCluster + "user add admin --new-password-file mine/admin.password")
 		s.Await("pegasus-shell -t orders get k s", "kept")
+		p.Step(5)
+		s.Await("pegasus-shell "+p.Code("health")+" || true", `(?m)^unhealthy +: 0`)
+		for _, h := range s.Hosts {
+			h.Run("rm -rf /var/lib/pegasus/replica/" + p.Code("quarantined"))
+		}
 	})
 }
 
