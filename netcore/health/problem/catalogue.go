@@ -53,7 +53,7 @@ var (
 		Remedy:  "Start the replica servers. If they are running, see their logs: they must reach the meta servers and have the same cluster name."})
 	ServerDead = define(Kind{Name: "server_dead", Severity: warning,
 		Meaning: "A replica server has stopped responding to the meta leader.",
-		Remedy:  "Start it, or `decommission` it if it is gone for good."})
+		Remedy:  "Start it. If it is gone for good, run `remove_node`, or `decommission` if that is refused."})
 	ServerOutOfService = define(Kind{Name: "server_out_of_service", Severity: info,
 		Meaning: "An operator has drained or is decommissioning a replica server.",
 		Remedy:  "See `jobs`. `return_node` puts the server back into service."})
