@@ -2,7 +2,10 @@ package deployment
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -15,45 +18,41 @@ import (
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/site"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/testenv"
 )
 
 func TestOutputOfInitServesBehindFirewalls(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		family netlab.Family
-		named  bool
-		flags  []string
-	}{
-		{"names", netlab.DualStack, true, []string{"--all-interfaces"}},
-		{"names_secure", netlab.IPv4, true, []string{"--secure"}},
-		{"names_ipv6_secure", netlab.IPv6, true, []string{"--secure"}},
-		{"ipv4", netlab.IPv4, false, nil},
-		{"ipv4_secure", netlab.IPv4, false, []string{"--secure"}},
-		{"ipv6", netlab.IPv6, false, nil},
-		{"ipv6_secure", netlab.IPv6, false, []string{"--secure"}},
+	for name, o := range map[string]site.Options{
+		"names":             {Family: netlab.DualStack, Plain: true, Flags: "--all-interfaces"},
+		"names_secure":      {},
+		"names_ipv6_secure": {Family: netlab.IPv6},
+		"ipv4":              {ByAddress: true, Plain: true},
+		"ipv4_secure":       {ByAddress: true},
+		"ipv6":              {Family: netlab.IPv6, ByAddress: true, Plain: true},
+		"ipv6_secure":       {Family: netlab.IPv6, ByAddress: true},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			onebox.Program(t, "conf/pegasus-onebox")
 			if !netlab.Isolate(t) {
 				return
 			}
-			if c.named {
-				netlab.StartNameServers(t, c.family)
+			if !o.ByAddress {
+				netlab.StartNameServers(t, cmp.Or(o.Family, netlab.IPv4))
 			}
-			s := install(t, c.family, c.named, c.flags...)
+			s := install(t, o)
 			s.checkFirewall()
-			s.shell("create", "db0", "-p", "4", "-e", "redis.layout=slots")
-			s.shell("create", "db1", "-e", "redis.layout=single")
-			s.shell("create", "temp", "-p", "4")
-			client := s.client(clientlib.Options{})
+			s.Shell("create db0 -p 4 -e redis.layout=slots")
+			s.Shell("create db1 -e redis.layout=single")
+			s.Shell("create temp -p 4")
+			client := s.Client()
 			table := s.fill(client)
-			if c.named {
-				s.fill(s.client(behindNAT()))
+			if !o.ByAddress {
+				s.fill(s.Dial(behindNAT()))
 			}
-			s.eventually("health")
+			s.Await("pegasus-shell health")
 			s.writeThroughEveryPort()
 			s.writeAsSentinelClient()
 			s.writeAsClusterClient()
@@ -72,7 +71,7 @@ const records = 64
 
 func key(i int) []byte { return []byte(strconv.Itoa(i)) }
 
-func (s *site) fill(client *clientlib.Client) *clientlib.Table {
+func (s cluster) fill(client *clientlib.Client) *clientlib.Table {
 	table, err := client.OpenTable(s.t.Context(), "temp")
 	testenv.Must(s.t, err)
 	for i := range records {
@@ -98,33 +97,35 @@ func behindNAT() clientlib.Options {
 }
 
 // checkFirewall verifies the test's set-up: without a firewall, a closed port would refuse.
-func (s *site) checkFirewall() {
+func (s cluster) checkFirewall() {
 	for _, port := range []string{"40000", "34611"} {
-		if _, err := net.Dial("tcp", net.JoinHostPort(s.hosts[0], port)); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+		if _, err := net.Dial("tcp", net.JoinHostPort(s.Hosts[0].Name, port)); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 			s.t.Fatalf("the firewall admits clients to port %s: %v", port, err)
 		}
 	}
 }
 
 // checkConsoleAndShell uses the commands that connect to each server, and every meta server's page.
-func (s *site) checkConsoleAndShell() {
-	if out := s.shell("server_info"); strings.Contains(out, "invalid") || strings.Count(out, ":34801") < len(s.hosts) {
+func (s cluster) checkConsoleAndShell() {
+	if out := s.Shell("server_info"); strings.Contains(out, "invalid") || strings.Count(out, ":34801") < len(s.Hosts) {
 		s.t.Errorf("server_info:\n%s", out)
 	}
-	s.shell("app_stat")
-	s.shell("disk_capacity")
-	if out := s.shell("app", "temp", "-d"); strings.Contains(out, "invalid") {
+	s.Shell("app_stat")
+	s.Shell("disk_capacity")
+	if out := s.Shell("app temp -d"); strings.Contains(out, "invalid") {
 		s.t.Errorf("app:\n%s", out)
 	}
 	transport, scheme := &http.Transport{DisableKeepAlives: true}, "http"
-	if s.secure {
-		transport.TLSClientConfig, scheme = s.tlsConfig(), "https"
+	if !s.Plain {
+		transport.TLSClientConfig, scheme = &tls.Config{RootCAs: x509.NewCertPool()}, "https"
+		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(s.Read(s.Path(site.Cluster, "ca.pem"))))
 	}
-	for meta := range strings.SplitSeq(s.metas, ",") {
+	for _, h := range s.With(site.Meta) {
+		meta := h.Address(site.Meta)
 		req, err := http.NewRequest(http.MethodGet, scheme+"://"+meta+"/api/v1/overview", nil)
 		testenv.Must(s.t, err)
-		if s.secure {
-			req.SetBasicAuth("admin", strings.TrimSpace(s.read(onebox.Password)))
+		if !s.Plain {
+			req.SetBasicAuth("admin", strings.TrimSpace(s.Read(s.Path(site.Cluster, onebox.Password))))
 		}
 		client := http.Client{Transport: transport, CheckRedirect: func(next *http.Request, _ []*http.Request) error {
 			next.Header = req.Header // a follower redirects to the leader
@@ -134,22 +135,25 @@ func (s *site) checkConsoleAndShell() {
 		testenv.Must(s.t, err)
 		page, err := io.ReadAll(res.Body)
 		testenv.Must(s.t, errors.Join(err, res.Body.Close()))
-		if last := net.JoinHostPort(s.hosts[3], "34801"); !strings.Contains(string(page), last) {
+		if last := s.Hosts[3].Address(site.Replica); !strings.Contains(string(page), last) {
 			s.t.Errorf("the console of %s does not show %s: %s %.300s", meta, last, res.Status, page)
 		}
 	}
 }
 
 // rebuildWipedServer needs the copy port: the log of a split's child lacks the parent's writes.
-func (s *site) rebuildWipedServer(client *clientlib.Client) {
-	s.shell("split", "temp", "--wait", "--yes")
-	s.eventually("health")
+func (s cluster) rebuildWipedServer(client *clientlib.Client) {
+	s.Shell("split temp --wait --yes")
+	s.Await("pegasus-shell health")
 	config, err := client.QueryConfig(s.t.Context(), "temp")
 	testenv.Must(s.t, err)
 	child := &config.Partitions[len(config.Partitions)-1]
-	s.wipe(slices.IndexFunc(s.hosts, func(host string) bool { return host == child.HPSecondaries[0].Host }))
+	wiped := s.Hosts[slices.IndexFunc(s.Hosts, func(h *site.Host) bool { return h.Name == child.HPSecondaries[0].Host })]
+	wiped.Kill(site.Replica)
+	wiped.Run("rm -r /var/lib/pegasus/replica")
+	wiped.Start(site.Replica)
 	testenv.Eventually(s.t, "a fetched checkpoint", func() bool {
-		return slices.ContainsFunc(s.hosts, func(host string) bool { return strings.Contains(s.read(host, "replica.log"), "checkpoint fetched") })
+		return slices.ContainsFunc(s.Hosts, func(h *site.Host) bool { return strings.Contains(h.Log(site.Replica), "checkpoint fetched") })
 	})
 	for _, table := range []string{"temp", "db0", "db1"} {
 		testenv.Must(s.t, client.WaitHealthy(s.t.Context(), table, 3))
@@ -161,9 +165,9 @@ func TestDevServerOnIPv6OnlyHost(t *testing.T) {
 	if !netlab.Isolate(t) {
 		return
 	}
-	m := netlab.NewMachines(t, 1, netlab.IPv6)[0]
-	host := m.Addresses[0].String()
-	dev := m.Command(program, "dev", "--bin", onebox.Daemons(t), "--dir", t.TempDir(), "--listen", "::", "--advertise", host)
+	s := cluster{site.New(t, site.Options{Hosts: 1, Family: netlab.IPv6, ByAddress: true}), t}
+	host := s.Hosts[0].Name
+	dev := s.Hosts[0].Machine.Command(program, "dev", "--bin", onebox.Daemons(t), "--dir", t.TempDir(), "--listen", "::", "--advertise", host)
 	out, err := dev.StdoutPipe()
 	testenv.Must(t, err)
 	dev.Stderr = dev.Stdout
@@ -175,10 +179,10 @@ func TestDevServerOnIPv6OnlyHost(t *testing.T) {
 			t.Fatalf("dev has ended:\n%s", printed)
 		}
 	}
-	s := &site{t: t, metas: net.JoinHostPort(host, "34601")}
+	s.Write(s.ShellFile, fmt.Sprintf("[[clusters]]\nname = \"dev\"\nmetas = [%q]\n", s.Hosts[0].Address(site.Meta)))
 	s.expect("OK", s.redis(host, "6379", "SET key value"))
-	s.shell("-t", "temp", "set", "a", "b", "c")
-	if got := s.shell("-t", "temp", "get", "a", "b"); got != "\"c\"\n" {
+	s.Shell("-t temp set a b c")
+	if got := s.Shell("-t temp get a b"); got != "\"c\"\n" {
 		t.Errorf("get: %q", got)
 	}
 }

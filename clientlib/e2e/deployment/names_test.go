@@ -5,11 +5,10 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"regexp"
 	"strings"
 	"testing"
 
-	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/site"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/proto"
@@ -17,43 +16,42 @@ import (
 )
 
 // withNameServers runs a test on a cluster whose names come from DNS, and which has the table temp.
-func withNameServers(t *testing.T, flag string, test func(*site, *netlab.NameServers)) {
+func withNameServers(t *testing.T, o site.Options, test func(cluster, *netlab.NameServers)) {
 	onebox.Program(t, "conf/pegasus-onebox")
 	if netlab.Isolate(t) {
 		names := netlab.StartNameServers(t, netlab.IPv4)
-		s := install(t, netlab.IPv4, true, flag)
-		s.shell("create", "temp", "-p", "4")
+		s := install(t, o)
+		s.Shell("create temp -p 4")
 		test(s, names)
 	}
 }
 
 func TestClusterOutlastsItsNameServers(t *testing.T) {
-	withNameServers(t, "--secure", func(s *site, names *netlab.NameServers) {
+	withNameServers(t, site.Options{}, func(s cluster, names *netlab.NameServers) {
 		names.Silent[0].Store(true)
-		for _, role := range []string{"meta", "replica"} {
-			netlab.Kill(s.running[s.path(s.hosts[1], role+".toml")])
-			s.start(1, role)
+		for _, role := range []site.Role{site.Meta, site.Replica} {
+			s.Hosts[1].Kill(role)
+			s.Hosts[1].Start(role)
 		}
-		s.awaitOutput(`alive_node_count +: 4`, "nodes") // every shell is a new process
-		client := s.client(clientlib.Options{})
+		s.Await("pegasus-shell nodes", `alive_node_count +: 4`) // every shell is a new process
+		client := s.Client()
 		testenv.Must(t, client.WaitHealthy(t.Context(), "temp", 3))
 		s.fill(client)
 
-		leader := regexp.MustCompile(`primary_meta_server\W+(db\d)`).FindStringSubmatch(s.shell("cluster_info"))[1]
+		leader := s.Leader()
 		names.Silent[1].Store(true)
-		for _, role := range []string{"meta", "replica"} {
-			netlab.Kill(s.running[s.path(leader, role+".toml")])
-		}
-		s.fill(s.client(clientlib.Options{})) // a new client has the addresses of its process
-		if _, err := s.tryShell("--timeout", "5s", "ls"); err == nil || !strings.Contains(err.Error(), "no answer from a name server") {
+		leader.Kill(site.Meta)
+		leader.Kill(site.Replica)
+		s.fill(s.Client()) // a new client has the addresses of its process
+		if _, err := s.Try("pegasus-shell --timeout 5s ls"); err == nil || !strings.Contains(err.Error(), "no answer from a name server") {
 			t.Errorf("a new process does not name the cause: %v", err)
 		}
 	})
 }
 
 func TestServersRenewTheirOwnAddress(t *testing.T) {
-	withNameServers(t, "--all-interfaces", func(s *site, names *netlab.NameServers) {
-		m := s.machines[1]
+	withNameServers(t, site.Options{Plain: true, Flags: "--all-interfaces"}, func(s cluster, names *netlab.NameServers) {
+		m := s.Hosts[1].Machine
 		moved := m.Addresses[0].Next()
 		testenv.Must(t, m.Command("ip", "address", "add", moved.String()+"/24", "dev", "eth0").Run())
 		names.Move(m.Name, moved)
@@ -61,8 +59,8 @@ func TestServersRenewTheirOwnAddress(t *testing.T) {
 			address := netip.AddrPortFrom(moved, port)
 			testenv.Eventually(t, fmt.Sprint("replies from ", address), func() bool { return repliesAs(t, address) == address })
 		}
-		s.awaitOutput(moved.String()+":34801", "nodes", "--json")
-		s.fill(s.client(clientlib.Options{}))
+		s.Await("pegasus-shell nodes --json", moved.String()+":34801")
+		s.fill(s.Client())
 	})
 }
 

@@ -3,6 +3,7 @@ package site
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,11 +35,11 @@ const programs = "usr/bin"
 // root directory, to which its scripts and settings are redirected from /etc/pegasus,
 // /var/lib/pegasus and /var/log/pegasus.
 type Host struct {
-	Name string
+	Name    string
+	Machine *netlab.Machine
 
 	site    *Site
 	root    string
-	machine *netlab.Machine
 	servers map[Role]*server
 }
 
@@ -67,14 +68,18 @@ func (h *Host) Readdress() {
 	s := h.site
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h.machine, s.machines = s.machines[0], s.machines[1:]
-	h.Name = h.machine.Name
-	s.named[h.Name], s.named[h.machine.Addresses[0].String()] = h, h
+	h.Machine, s.machines = s.machines[0], s.machines[1:]
+	address := h.Machine.Addresses[0].String()
+	h.Name = h.Machine.Name
+	if s.ByAddress {
+		h.Name = address
+	}
+	s.named[h.Name], s.named[address] = h, h
 }
 
 // Address returns the address of a server's client port.
 func (h *Host) Address(r Role) string {
-	return h.Name + map[Role]string{Meta: ":34601", Replica: ":34801"}[r]
+	return net.JoinHostPort(h.Name, map[Role]string{Meta: "34601", Replica: "34801"}[r])
 }
 
 // Path returns the real path of a file of the host, such as /etc/pegasus/ca.pem.
@@ -154,7 +159,7 @@ func (h *Host) edit(r Role, change func(config map[string]any)) {
 
 // Try is Site.Try on the host, in its root directory.
 func (h *Host) Try(words ...string) (string, error) {
-	return h.site.execute(h.machine.Command, h.root, h.Name, h.redirect(strings.Join(words, " ")))
+	return h.site.execute(h.Machine.Command, h.root, h.Name, h.redirect(strings.Join(words, " ")))
 }
 
 // Run is Try for a script that must succeed.
@@ -225,7 +230,7 @@ func (h *Host) start(r Role) error {
 		return err
 	}
 	defer log.Close()
-	cmd := h.machine.Command(h.Path(programs+"/pegasus-"+string(r)), "--config", h.Config(r))
+	cmd := h.Machine.Command(h.Path(programs+"/pegasus-"+string(r)), "--config", h.Config(r))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(append(os.Environ(), testcluster.LongLimits), h.site.Env...)
 	if err := cmd.Start(); err != nil {

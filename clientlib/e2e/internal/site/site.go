@@ -25,11 +25,13 @@ import (
 // Cluster is the cluster's name, and the workstation's folder with the files of init.
 const Cluster = "mine"
 
-// Options describes a site. By default it has three hosts, and requires TLS and logins.
+// Options describes a site. By default it has three IPv4 hosts, and requires TLS and logins.
 type Options struct {
-	Hosts int
-	Plain bool   // without --secure
-	Flags string // further flags of init
+	Hosts     int
+	Plain     bool   // without --secure
+	Flags     string // further flags of init
+	Family    netlab.Family
+	ByAddress bool // hosts are named by their IP addresses
 	// Meta and Replica are settings for every server of that kind, as for Host.Set.
 	Meta, Replica string
 	Env           []string // further variables for the servers
@@ -59,7 +61,7 @@ const maxMachines = 9
 func New(t *testing.T, o Options) *Site {
 	t.Helper()
 	s := &Site{Options: o, Dir: t.TempDir(), t: t, named: map[string]*Host{}}
-	s.machines = netlab.NewMachines(t, maxMachines, netlab.IPv4)
+	s.machines = netlab.NewMachines(t, maxMachines, cmp.Or(o.Family, netlab.IPv4))
 	s.ShellFile, s.Load = s.Path(Cluster, onebox.ShellFile), &Load{site: s}
 	s.installTools()
 	for range cmp.Or(o.Hosts, 3) {
@@ -68,34 +70,35 @@ func New(t *testing.T, o Options) *Site {
 	return s
 }
 
-// Deploy follows the instructions of init, and calls CreateTables.
+// Deploy runs init, starts the servers, and creates the tables of the load: temp for native
+// clients, and the Redis database db0.
 func (s *Site) Deploy() {
 	s.t.Helper()
 	s.Init()
+	s.Launch()
+	replicas := fmt.Sprint("-r ", min(3, len(s.Hosts)))
+	s.Shell("create temp -p 8", replicas)
+	s.Shell("create db0 -p 4 -e redis.layout=spread", replicas)
+}
+
+// Launch follows the instructions of init, and waits for the replica servers.
+func (s *Site) Launch() {
+	s.t.Helper()
+	var metas []string
 	for _, h := range s.Hosts {
 		h.Install()
 		if h.Has(Meta) {
 			h.Start(Meta)
+			metas = append(metas, h.Address(Meta))
 		}
 		h.Start(Replica)
 	}
 	if s.Plain {
-		metas := strings.Join(onebox.Site{Hosts: names(s.With(Meta)), Metas: len(s.With(Meta))}.MetaAddresses(), `", "`)
-		s.Write(s.ShellFile, fmt.Sprintf("[[clusters]]\nname = %q\nmetas = [\"%s\"]\n", Cluster, metas))
+		s.Write(s.ShellFile, fmt.Sprintf("[[clusters]]\nname = %q\nmetas = [\"%s\"]\n", Cluster, strings.Join(metas, `", "`)))
 	} else {
 		s.Await("pegasus-shell --cluster-secret mine/cluster.secret user add admin --new-password-file mine/admin.password")
 	}
-	s.CreateTables()
-}
-
-// CreateTables waits for the replica servers, and creates the tables of the load: temp for native
-// clients, and the Redis database db0.
-func (s *Site) CreateTables() {
-	s.t.Helper()
 	s.AwaitAlive(s.Hosts...)
-	replicas := fmt.Sprint("-r ", min(3, len(s.Hosts)))
-	s.Shell("create temp -p 8", replicas)
-	s.Shell("create db0 -p 4 -e redis.layout=spread", replicas)
 }
 
 // Init runs init for all Hosts, with the site's flags and further ones, and returns its output.
@@ -200,9 +203,9 @@ func (s *Site) AwaitAlive(hosts ...*Host) {
 	s.t.Helper()
 	var patterns []string
 	for _, h := range hosts {
-		patterns = append(patterns, h.Address(Replica)+` +ALIVE`)
+		patterns = append(patterns, fmt.Sprintf(`(%s|%v)\]?:34801 +ALIVE`, h.Name, h.Machine.Addresses[0]))
 	}
-	s.Await("pegasus-shell nodes -r", patterns...)
+	s.Await("pegasus-shell nodes", patterns...)
 }
 
 // Leader waits until all running meta servers are live members, and returns the leader's host.
@@ -242,10 +245,16 @@ func (s *Site) RestartMetas() {
 // Client returns a new Go client with the settings of ShellFile, or with other meta addresses.
 func (s *Site) Client(metas ...string) *clientlib.Client {
 	s.t.Helper()
+	return s.Dial(clientlib.Options{Metas: metas})
+}
+
+// Dial is Client with further options.
+func (s *Site) Dial(o clientlib.Options) *clientlib.Client {
+	s.t.Helper()
 	c := s.target()
-	o := clientlib.Options{Metas: c.Metas, Timeout: testenv.Timeout, User: c.User, PasswordFile: c.PasswordFile}
-	if len(metas) > 0 {
-		o.Metas = metas
+	o.Timeout, o.User, o.PasswordFile = testenv.Timeout, c.User, c.PasswordFile
+	if len(o.Metas) == 0 {
+		o.Metas = c.Metas
 	}
 	if c.Authorities != "" {
 		o.TLSFiles = &clientlib.TLSFiles{Authorities: c.Authorities, Certificate: c.Certificate, Key: c.Key}

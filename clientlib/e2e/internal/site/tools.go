@@ -28,7 +28,7 @@ var tools = map[string]func(s *Site, h *Host, args []string) (string, error){
 	},
 	// scp copies files of the workstation into a directory of a host, and redirects their paths.
 	"scp": func(s *Site, _ *Host, args []string) (string, error) {
-		name, dir, _ := strings.Cut(args[len(args)-1], ":")
+		name, dir, _ := strings.Cut(args[len(args)-1], ":/")
 		h, err := s.host(name)
 		if err != nil {
 			return "", err
