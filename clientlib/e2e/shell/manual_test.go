@@ -69,6 +69,7 @@ var elsewhere = []struct{ begins, reason string }{
 	{"pegasus-shell upgrade", "TestUpgrade"},
 	{"pegasus-shell user add prometheus", "TestPrometheusScrapesEveryServer"},
 	{"pegasus-shell grant prometheus", "TestPrometheusScrapesEveryServer"},
+	{"drop TABLE --reserve_seconds", "later pages need the table"},
 	{"pegasus-replica --config FILE --disk-gone", "needs a lost disk; tests of shard/internal/storage/datadir"},
 	{"pegasus-replica mlog_dump --detailed --input=DIR", "needs undecided writes; TestLastWriteIsSavedBeforeLearning"},
 	{"pegasus-meta --config FILE", "needs lost metas; tests of metasvc and clientlib/e2e/faults"},
