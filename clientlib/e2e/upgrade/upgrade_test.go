@@ -295,11 +295,15 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	u.restartMetas(now, metas[0])
 	wantClusterVersion(t, w, clusterversion.OrBaseline(version))
 	u.wantSpreadRefused(version)
+	const setDatabases = "pegasus-shell set_redis_databases --yes temp " + redisTable + " later"
+	w.Fails(t, setDatabases, "finalize_upgrade")
 	u.txns.enableBy(func() { w.AwaitSuccess(t, finalize) })
 	wantClusterVersion(t, w, clusterversion.Latest)
 	u.failOver("replica1", now)
 	w.Succeeds(t, "pegasus-shell create finalized -p 1") // leaves a receipt
+	w.Succeeds(t, setDatabases)
 	u.restartMetas(now, metas[0])
+	w.AwaitSuccess(t, "pegasus-shell redis_databases", "later")
 	w.Succeeds(t, "pegasus-shell drop finalized --yes")
 	u.mergeAndRestore("latest", version)
 	w.Succeeds(t, `pegasus-shell grant restored read temp
