@@ -158,8 +158,8 @@ const (
 	PortCommandsInScripts = v6
 	// NumberedDatabases gates Redis databases outside of `redis.tables`.
 	NumberedDatabases = v6
-	// ClusterDatabases gates the list of Redis databases in the cluster state. Without it, each server
-	// uses its own `redis.tables`.
+	// ClusterDatabases gates the list of Redis databases in the cluster state. Without it, each
+	// server uses its own `redis.tables`.
 	ClusterDatabases = v8
 	// ClientTracking gates `CLIENT TRACKING`.
 	ClientTracking = v6

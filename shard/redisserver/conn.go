@@ -78,8 +78,8 @@ type Host interface {
 // must not change once it has a connection; the other fields are safe for concurrent use.
 type Server struct {
 	Routes *routes.Routes
-	// Tables are the first databases until SetDatabases assigns a list; see Databases. Catalog knows
-	// the later ones; nil means that there are none.
+	// Tables are the first databases until SetDatabases assigns a list; see Databases. Catalog
+	// knows the later ones; nil means that there are none.
 	Tables   []string
 	assigned atomic.Pointer[databases.Numbering]
 	Catalog  *databases.Catalog

@@ -7,7 +7,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// After a restart no replica reports as primary, and the secondaries have not heard of the last commit.
+// After a restart no replica reports as primary, and the secondaries have not heard of the last
+// commit.
 func TestReplicaThatKnowsTheLastCommitIsChosen(t *testing.T) {
 	list := []Candidate{
 		{proto.NodeID{1}, proto.ReplicaReport{Ballot: 3, Prepared: 9, Committed: 8}},

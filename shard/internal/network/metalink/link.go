@@ -33,8 +33,8 @@ type Server interface {
 	Describe(done func(*proto.NodeHello))
 	// Configured returns NodeHello.Settings and NodeHello.Databases.
 	Configured() (settings map[string]string, databases []string)
-	// SetDatabases passes the cluster's Redis databases, right before Assign. An empty list confirms
-	// the one in use.
+	// SetDatabases passes the cluster's Redis databases, right before Assign. An empty list
+	// confirms the one in use.
 	SetDatabases(tables []string)
 	// Status passes a report on the server's disks and replicas to done. Unless sizes is set, the
 	// store sizes, which are slowest to collect, may be stale.
