@@ -3,8 +3,8 @@
 package rocks
 
 // #cgo CXXFLAGS: -O3 -DNDEBUG
-// #cgo LDFLAGS: -lrocksdb -l:libsnappy.a -l:liblz4.a -l:libzstd.a -l:libz.a -l:libbz2.a
-// #cgo LDFLAGS: -l:libcrypto.a -lstdc++ -lpthread -ldl -lm
+// #cgo LDFLAGS: -lrocksdb -Wl,-Bstatic -lsnappy -llz4 -lzstd -lz -lbz2 -lcrypto -Wl,-Bdynamic
+// #cgo LDFLAGS: -lstdc++ -lpthread -ldl -lm
 import "C"
 
 import "pegasus/netcore/invariant"
