@@ -89,7 +89,11 @@ func compile(ctx context.Context, dir, name, suffix string, source []byte, compi
 		return "", err
 	}
 	out := filepath.Join(dir, name)
-	args := append([]string{"-O2", "-DNDEBUG", "-o", out}, flags...)
+	standard := "-std=gnu2x" // C23 by the name that GCC 12 knows too
+	if suffix == ".cc" {
+		standard = "-std=gnu++23"
+	}
+	args := append([]string{standard, "-O2", "-DNDEBUG", "-o", out}, flags...)
 	text, err := exec.CommandContext(ctx, compiler, append(append(args, file), libs...)...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w\n%s", compiler, file, err, text)

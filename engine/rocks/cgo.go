@@ -1,6 +1,6 @@
 package rocks
 
-// #cgo CXXFLAGS: -std=c++17 -Wall -Wextra
+// #cgo CXXFLAGS: -std=c++23 -Wall -Wextra
 // #cgo noescape pg_multiget
 // #cgo nocallback pg_multiget
 // #cgo noescape pg_gather

@@ -14,5 +14,5 @@ case "$library" in
 /*) ln -sf "$library" "$dir/libstdc++.a" ;;
 *) echo "$0: g++ has no static libstdc++: install it (libstdc++-static where it is not part of g++)" >&2; exit 1 ;;
 esac
-${CC:-gcc} -O2 -Wall -Wextra -c "$here/libc2021.c" -o "$dir/libc2021.o"
+${CC:-gcc} -std=gnu2x -O2 -Wall -Wextra -c "$here/libc2021.c" -o "$dir/libc2021.o"
 echo "-static-libgcc -L$dir $dir/libc2021.o"
