@@ -27,7 +27,7 @@ func startHDFS(t *testing.T) string {
 	for _, program := range []string{"java", "mvn"} {
 		testenv.Program(t, program)
 	}
-	jars, err := filepath.Abs("../../.cache/hdfs")
+	jars, err := filepath.Abs("../../.cache/hdfs-3.5.0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ func installJava(t *testing.T) string {
 	}
 	pom, err := filepath.Abs(filepath.Join("testdata", "pom.xml"))
 	must(t, err)
-	return install(t, "jedis-7.1.0-lettuce-7.3.1",
+	return install(t, "jedis-8.0.2-lettuce-7.9.0",
 		[]string{"cp", pom, "."}, []string{"mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"})
 }
 

@@ -172,7 +172,7 @@ func suite(t *testing.T, dir, file string, command ...string) {
 }
 
 func installPython(t *testing.T) string {
-	return install(t, "redis-py", []string{"python3", "-m", "venv", "."}, []string{"bin/python", "-m", "pip", "install", "--disable-pip-version-check", "redis==6.4.0"})
+	return install(t, "redis-py-8.2.1", []string{"python3", "-m", "venv", "."}, []string{"bin/python", "-m", "pip", "install", "--disable-pip-version-check", "redis==8.2.1"})
 }
 
 func TestPython(t *testing.T) {
@@ -181,7 +181,7 @@ func TestPython(t *testing.T) {
 }
 
 func installNode(t *testing.T) string {
-	return install(t, "ioredis", []string{"npm", "install", "--no-audit", "--no-fund", "--prefix", ".", "ioredis@5.7.0"})
+	return install(t, "ioredis-6.2.0", []string{"npm", "install", "--no-audit", "--no-fund", "--prefix", ".", "ioredis@6.2.0"})
 }
 
 func TestNode(t *testing.T) {

@@ -5,7 +5,7 @@
   <artifactId>suite</artifactId>
   <version>1</version>
   <dependencies>
-    <dependency><groupId>redis.clients</groupId><artifactId>jedis</artifactId><version>7.1.0</version></dependency>
-    <dependency><groupId>io.lettuce</groupId><artifactId>lettuce-core</artifactId><version>7.3.1.RELEASE</version></dependency>
+    <dependency><groupId>redis.clients</groupId><artifactId>jedis</artifactId><version>8.0.2</version></dependency>
+    <dependency><groupId>io.lettuce</groupId><artifactId>lettuce-core</artifactId><version>7.9.0.RELEASE</version></dependency>
   </dependencies>
 </project>
