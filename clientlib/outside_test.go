@@ -19,7 +19,7 @@ import (
 var application = map[string]string{
 	"go.mod": `module application
 
-go 1.26
+go 1.27
 
 require pegasus v0.0.0
 

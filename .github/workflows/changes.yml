@@ -14,10 +14,11 @@ jobs:
       matrix:
         target: [check, test, test-gate]
     steps:
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v6.0.0
         with:
           fetch-depth: 0 # the linters and the upgrade test need earlier commits
           persist-credentials: false
+      - uses: ./.github/actions/languages
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # for network faults and small disks
         if: matrix.target == 'test-gate'
       - run: make ${{ matrix.target }}

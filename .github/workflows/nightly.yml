@@ -14,13 +14,14 @@ jobs:
       matrix:
         target: [test-all, test-race, interop, faults, sim SECONDS=900, fuzz, sanitize, upgrade-test]
     steps:
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v6.0.0
         with:
           fetch-depth: 0 # the linters and the upgrade test need earlier commits
           persist-credentials: false
+      - uses: ./.github/actions/languages
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # for network faults and small disks
       - run: make test-deps ${{ matrix.target }}
-      - uses: actions/upload-artifact@v4.6.2
+      - uses: actions/upload-artifact@v7.0.0
         if: failure() && matrix.target == 'fuzz'
         with:
           name: failing-inputs

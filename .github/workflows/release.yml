@@ -9,10 +9,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v6.0.0
         with:
           fetch-depth: 0 # the linters and the upgrade test need earlier commits
           persist-credentials: false
+      - uses: ./.github/actions/languages
       - run: make check test
       - run: make package image VERSION="${GITHUB_REF_NAME#v}"
       - run: docker save "pegasus:${GITHUB_REF_NAME#v}" | gzip >"bin/package/pegasus-${GITHUB_REF_NAME#v}-image.tar.gz"

@@ -1,10 +1,11 @@
 module pegasus-interop
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/XiaoMi/pegasus-go-client v0.0.0-20210427083443-f3b6b08bc4c2
 	github.com/apache/incubator-pegasus/go-client v0.0.0-20220617101220-e49a69d25a52
+	pegasus v0.0.0
 )
 
 require (
@@ -13,12 +14,11 @@ require (
 	github.com/konsorten/go-windows-terminal-sequences v1.0.1 // indirect
 	github.com/pegasus-kv/thrift v0.13.0 // indirect
 	github.com/sirupsen/logrus v1.4.2 // indirect
-	golang.org/x/net v0.60.0 // indirect
-	golang.org/x/sys v0.48.0 // indirect
+	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 	gopkg.in/tomb.v2 v2.0.0-20161208151619-d5d1b5820637 // indirect
 	k8s.io/apimachinery v0.0.0-20191123233150-4c4803ed55e3 // indirect
-	pegasus v0.0.0
 )
 
 replace pegasus => ../..
