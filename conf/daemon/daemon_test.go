@@ -50,6 +50,6 @@ func TestReloadReportsEveryFile(t *testing.T) {
 	authority.Write(dir, "127.0.0.1")
 	reload("reloaded")
 	securetest.Put(t, key, []byte("truncated"))
-	reload("failed, still using the previous one: certificate " + cert)
+	reload("failed, still using the previous one: " + key + " has no private key")
 	reload("failed")
 }
