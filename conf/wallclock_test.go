@@ -29,7 +29,7 @@ var localClockUsers = map[string][]string{
 		"netcore/access/audit/audit.go", "shard/internal/copies/transfer/budget.go", "metasvc/internal/journal/election.go",
 		"metasvc/internal/admincmd/replay.go", "netcore/internal/insecure/visitors.go", "netcore/login/attempts.go",
 		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/health/problem/registry.go", "shard/maintenance.go",
-		"shard/internal/observability/loopstall",
+		"shard/internal/observability/loopstall", "netcore/resolver/resolver.go",
 	},
 	"servers replace this default with the cluster time": {
 		"engine/mem/mem.go", "engine/rocks/shim_time.cc", "netcore/clustertime/timesource",
