@@ -22,6 +22,7 @@ var withoutHTMLEscapes = sonic.Config{SortMapKeys: true, CompactMarshaler: true,
 // escaped backslash, which does not begin another escape.
 var standardEscapes = strings.NewReplacer(
 	`\\`, `\\`, `\u0008`, `\b`, `\u000c`, `\f`, "\u2028", `\u2028`, "\u2029", `\u2029`,
+	`\ufffd`, "\ufffd",
 )
 
 // Marshal is like json.Marshal.
@@ -40,7 +41,7 @@ func encode(api sonic.API, v any, indent string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bytes.Contains(text, []byte(`\u000`)) || bytes.ContainsRune(text, '\u2028') || bytes.ContainsRune(text, '\u2029') {
+	if bytes.Contains(text, []byte(`\u`)) || bytes.ContainsRune(text, '\u2028') || bytes.ContainsRune(text, '\u2029') {
 		text = []byte(standardEscapes.Replace(string(text)))
 	}
 	if indent == "" {
