@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"pegasus/netcore/testenv"
@@ -154,26 +152,22 @@ func TestActs(t *testing.T) {
 	}
 }
 
-// awaited has an evaluation wait for the promise that it gives.
-func awaited(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }
-
 // A page that nobody looks at asks for nothing, and one that is looked at learns in no bytes that nothing has changed.
 func TestQuiet(t *testing.T) {
 	o := healthy(t)
 	p := open(t, desktop, consoleOf(o.Leader))
 	p.text("live, from")
-	p.do(chromedp.Evaluate(`window.calls = 0; const f = fetch; window.fetch = (...a) => { calls++; return f(...a); };
-		Object.defineProperty(document, "hidden", { configurable: true, get: () => window.away });`, nil))
+	p.script(`window.calls = 0; const f = fetch; window.fetch = (...a) => { calls++; return f(...a); };
+		Object.defineProperty(document, "hidden", { configurable: true, get: () => window.away });`)
 	for _, path := range []string{"/overview", "/map"} {
 		p.wait(path+" is told as unchanged", fmt.Sprintf("performance.getEntriesByType('resource').some((e) => e.name.includes(%q) && e.responseStatus === 204 && e.decodedBodySize === 0)", path))
 	}
-	p.do(chromedp.Evaluate("window.away = true; document.dispatchEvent(new Event('visibilitychange'))", nil))
+	p.script("window.away = true; document.dispatchEvent(new Event('visibilitychange'))")
 	// What was under way ends; from then on several periods pass without a request.
 	quiet := `new Promise((done) => { let last = -1, same = 0; const look = setInterval(() => { same = calls === last ? same + 1 : 0; last = calls;
 		if (same === 25) { clearInterval(look); done(calls); } }, 200); })`
-	var calls int
-	p.do(chromedp.Evaluate(quiet, &calls, awaited))
-	p.do(chromedp.Evaluate("window.away = false; document.dispatchEvent(new Event('visibilitychange'))", nil))
+	calls := eval[int](p, quiet)
+	p.script("window.away = false; document.dispatchEvent(new Event('visibilitychange'))")
 	p.wait("it asks again when it is looked at", fmt.Sprintf("calls > %d", calls))
 }
 
@@ -208,9 +202,7 @@ func TestOnlyShows(t *testing.T) {
 	p.text("This console is read-only.")
 	p.judgeLook("only-shows")
 	p.excuse = "403 (Forbidden)"
-	status := 0
-	p.do(chromedp.Evaluate(`fetch("/api/v1/job/start", { method: "POST", body: '{"kind": "balance"}', headers: { "Content-Type": "application/json", "X-Requested-With": "pegasus-console" } }).then((r) => r.status)`,
-		&status, awaited))
+	status := eval[int](p, `fetch("/api/v1/job/start", { method: "POST", body: '{"kind": "balance"}', headers: { "Content-Type": "application/json", "X-Requested-With": "pegasus-console" } }).then((r) => r.status)`)
 	if status != 403 {
 		t.Errorf("a balance is answered with %d", status)
 	}

@@ -67,7 +67,7 @@ func TestCluster(t *testing.T) {
 	p.wait("a square for every replica", fmt.Sprintf("document.querySelectorAll('.node .sq').length === %d", total))
 	p.wait("a filled one for every primary", fmt.Sprintf("document.querySelectorAll('.node .sq.primary').length === %d", primaries))
 	p.goTo("tables")
-	p.do(chromedp.Evaluate("window.mark = 1", nil))
+	p.script("window.mark = 1")
 	p.wait("the load shows", "[...document.querySelectorAll('tr')].some((r) => r.innerText.startsWith('temp') && /[1-9]/.test(r.querySelector('td[data-name=\"Reads/s\"]').innerText))")
 	p.wait("latencies show", "[...document.querySelectorAll('tr')].some((r) => r.innerText.startsWith('temp') && /s$/.test(r.querySelector('td[data-name=\"Read p99\"]').innerText.trim()))")
 	p.goTo("hot")
@@ -141,7 +141,7 @@ func TestKeyboard(t *testing.T) {
 	p.wait("enter follows a link", "location.hash.startsWith('#/table/')")
 	// The first stop of a page is the link that skips the navigation; it leads to the content and stays on the page.
 	before := eval[string](p, "location.hash")
-	p.do(chromedp.Evaluate("document.activeElement.blur(); document.querySelector('.skip').focus()", nil))
+	p.script("document.activeElement.blur(); document.querySelector('.skip').focus()")
 	p.press(kb.Enter)
 	p.wait("the content has the focus", "document.activeElement.id === 'main'")
 	if now := eval[string](p, "location.hash"); now != before {
@@ -155,7 +155,7 @@ func TestNodeFails(t *testing.T) {
 	load(t)
 	p := open(t, desktop, consoleOf(o.Leader))
 	p.wait("all nodes live", fmt.Sprintf("document.querySelectorAll('.node').length === %d", len(replicas)))
-	p.do(chromedp.Evaluate("window.mark = 1", nil))
+	p.script("window.mark = 1")
 	victim := o.Nodes[len(o.Nodes)-1].Address
 	onebox(t, "kill", nodeName(t, victim))
 	t.Cleanup(func() { healthy(t) })
@@ -245,7 +245,7 @@ func TestDrainAndBalance(t *testing.T) {
 	load(t)
 	p := open(t, desktop, consoleOf(o.Leader))
 	p.wait("all nodes live", fmt.Sprintf("document.querySelectorAll('.node').length === %d", len(replicas)))
-	p.do(chromedp.Evaluate("window.mark = 1", nil))
+	p.script("window.mark = 1")
 	drained := o.Nodes[0].Address
 	card := fmt.Sprintf("[...document.querySelectorAll('.node')].find((n) => n.innerText.includes(%q))", drained)
 	drain := begin(t, o.Leader, map[string]string{"kind": "drain", "node": drained})

@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"context"
 	"encoding/json"
 	"regexp"
 	"strings"
@@ -15,17 +14,13 @@ import (
 
 // The console catches errors around its requests, which hides programming errors too. So the
 // debugger stops at every exception, caught or not, and the tab records those that are bugs.
-func pauseOnExceptions() chromedp.Action {
-	return chromedp.ActionFunc(func(ctx context.Context) error {
-		if _, err := debugger.Enable().Do(ctx); err != nil {
-			return err
-		}
-		return debugger.SetPauseOnExceptions(debugger.ExceptionsStateAll).Do(ctx)
-	})
+func pauseOnExceptions() step {
+	all := debugger.SetPauseOnExceptionsParams{State: debugger.SetPauseOnExceptionsStateAll}
+	return chromedp.Steps(command(debugger.Enable, debugger.EnableParams{}), command(debugger.SetPauseOnExceptions, all))
 }
 
 func (p *tab) resume() {
-	_ = chromedp.Run(p.ctx, debugger.Resume()) // fails only if the page is gone
+	_, _ = chromedp.Call(p.ctx, debugger.Resume, debugger.ResumeParams{}) // fails only if the page is gone
 }
 
 var (

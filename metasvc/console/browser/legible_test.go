@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -23,7 +22,7 @@ func (p *tab) hover(selector string) {
 	// A live update may move the element, so each attempt aims again.
 	err := testenv.Poll(testenv.Timeout, func() error {
 		at := eval[[2]float64](p, "((e) => { e.scrollIntoView(); const r = e.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]; })("+element+")")
-		p.do(chromedp.MouseEvent(input.MouseMoved, at[0], at[1]))
+		p.do(chromedp.MouseEvent(chromedp.MouseMoved, at[0], at[1]))
 		if !eval[bool](p, element+".matches(':hover')") {
 			return errors.New("the pointer is not on " + selector)
 		}
@@ -49,7 +48,7 @@ func TestButtonsAreLegibleUnderThePointer(t *testing.T) {
 		judge("danger", "main button.danger:enabled")
 		judge("plain", "main button.act:enabled:not(.danger)")
 		// chromedp.Click looks the node up first, and a live update may replace it meanwhile.
-		p.do(chromedp.Evaluate(`document.querySelector("main button.act:enabled:not(.danger)").click()`, nil))
+		p.script(`document.querySelector("main button.act:enabled:not(.danger)").click()`)
 		judge("confirm", "dialog button.main")
 		p.press(kb.Escape)
 	}
@@ -67,7 +66,7 @@ func TestUnderReplicatedPartitionsAreCalledSo(t *testing.T) {
 		}
 	}
 	p.goTo("table/t1")
-	p.do(chromedp.SendKeys("main input", "under-rep", chromedp.ByQuery))
+	p.do(chromedp.SendKeys(chromedp.CSS("main input"), "under-rep"))
 	p.wait("the filter leaves that partition", `document.querySelectorAll('td[data-name="Partition"]').length === 1 && `+rowWith("under-replicated"))
 }
 

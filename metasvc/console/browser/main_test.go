@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/debugger"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/log"
@@ -169,8 +170,21 @@ var (
 	phone   = look{390, 844, false}
 )
 
-func (l look) size() chromedp.Action {
-	return emulation.SetDeviceMetricsOverride(l.width, l.height, 1, l.width < 700)
+// step is an action without a result.
+type step = chromedp.Action[chromedp.Void]
+
+// command returns the step that sends a command of the DevTools protocol.
+func command[P, R any](c cdp.Command[P, R], params P) step {
+	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, c, params)
+		return err
+	})
+}
+
+func (l look) size() step {
+	return command(emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{
+		Width: l.width, Height: l.height, DeviceScaleFactor: 1, Mobile: l.width < 700,
+	})
 }
 
 func open(t *testing.T, l look, address string) *tab {
@@ -189,7 +203,6 @@ func open(t *testing.T, l look, address string) *tab {
 		opts = append(opts, chromedp.NoSandbox)
 	}
 	opts = append(opts, chromedp.ExecPath(testenv.Program(t, "chromium")), chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
-	opts = append(opts, chromedp.WSURLReadTimeout(testenv.Timeout))
 	profile, err := os.MkdirTemp(browserFiles, "profile")
 	if err != nil {
 		t.Fatal(err)
@@ -200,14 +213,17 @@ func open(t *testing.T, l look, address string) *tab {
 	ctx, endTime := context.WithTimeout(ctx, 5*time.Minute)
 	t.Cleanup(func() { endTime(); end(); endAlloc() })
 	p := &tab{t: t, ctx: ctx, look: l, host: from.Host}
-	chromedp.ListenTarget(ctx, p.listen)
+	if err := chromedp.Listen(ctx, p.listen); err != nil {
+		t.Fatal(err)
+	}
 	scheme := "light"
 	if l.dark {
 		scheme = "dark"
 	}
-	p.do(log.Enable(), runtime.Enable(), network.Enable(), pauseOnExceptions(),
-		l.size(),
-		emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}),
+	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}
+	p.do(command(log.Enable, cdp.Empty{}), command(runtime.Enable, cdp.Empty{}),
+		command(network.Enable, network.EnableParams{}), pauseOnExceptions(), l.size(),
+		command(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features}),
 		chromedp.Navigate(address))
 	t.Cleanup(p.judge)
 	return p
@@ -217,16 +233,16 @@ func (p *tab) listen(ev any) {
 	var text string
 	switch ev := ev.(type) {
 	case *runtime.EventExceptionThrown:
-		text = ev.ExceptionDetails.Error()
+		text = (&chromedp.ExceptionError{ExceptionDetails: ev.ExceptionDetails}).Error()
 	case *debugger.EventPaused:
 		text = scriptError(ev)
 		go p.resume()
 	case *runtime.EventConsoleAPICalled:
-		if ev.Type == runtime.APITypeError || ev.Type == runtime.APITypeWarning || ev.Type == runtime.APITypeAssert {
+		if ev.Type == runtime.ConsoleAPICalledTypeError || ev.Type == runtime.ConsoleAPICalledTypeWarning || ev.Type == runtime.ConsoleAPICalledTypeAssert {
 			text = fmt.Sprintf("console.%s with %d arguments", ev.Type, len(ev.Args))
 		}
 	case *log.EventEntryAdded:
-		if ev.Entry.Level == log.LevelError || ev.Entry.Level == log.LevelWarning {
+		if ev.Entry.Level == log.EntryLevelError || ev.Entry.Level == log.EntryLevelWarning {
 			text = string(ev.Entry.Source) + ": " + ev.Entry.Text + " " + ev.Entry.URL
 		}
 	case *network.EventRequestWillBeSent:
@@ -256,27 +272,38 @@ func (p *tab) judge() {
 	}
 }
 
-func (p *tab) do(actions ...chromedp.Action) {
+func (p *tab) do(steps ...step) {
 	p.t.Helper()
-	if err := chromedp.Run(p.ctx, actions...); err != nil {
-		p.t.Fatal(err)
-	}
+	result(p, chromedp.Steps(steps...))
 }
 
-// eval runs JavaScript and returns its value.
-func eval[T any](p *tab, js string) (v T) {
+func result[T any](p *tab, action chromedp.Action[T]) T {
 	p.t.Helper()
-	p.do(chromedp.Evaluate(js, &v))
+	v, err := chromedp.Run(p.ctx, action)
+	if err != nil {
+		p.t.Fatal(err)
+	}
 	return v
+}
+
+// eval runs JavaScript and returns its value, or that of its promise.
+func eval[T any](p *tab, js string) T {
+	p.t.Helper()
+	return result(p, chromedp.Evaluate[T](js, chromedp.EvalAwaitPromise))
+}
+
+func (p *tab) script(js string) {
+	p.t.Helper()
+	eval[chromedp.Void](p, js)
 }
 
 // wait waits until an expression is true.
 func (p *tab) wait(what, js string) {
 	p.t.Helper()
 	err := testenv.Poll(testenv.Timeout, func() error {
-		var holds bool
 		// The expression throws while an element that it needs is not rendered yet.
-		if err := chromedp.Run(p.ctx, chromedp.Evaluate("!!("+js+")", &holds)); err != nil {
+		holds, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool]("!!("+js+")"))
+		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		if !holds {
@@ -299,12 +326,12 @@ func (p *tab) text(part string) {
 func (p *tab) goTo(page string) {
 	p.t.Helper()
 	// The old page stays until hashchange is handled, and the console's listener precedes this one.
-	p.do(chromedp.Evaluate(fmt.Sprintf(`new Promise((done) => {
+	p.script(fmt.Sprintf(`new Promise((done) => {
 		const before = location.hash;
 		addEventListener("hashchange", () => done(), { once: true });
 		location.hash = %q;
 		if (location.hash === before) done();
-	})`, "#/"+page), nil, awaited))
+	})`, "#/"+page))
 	p.wait("the page "+page+" is there", fmt.Sprintf("decodeURIComponent(location.hash) === %q && !document.querySelector('main').innerText.includes('Loading…')", "#/"+page))
 }
 
@@ -394,13 +421,11 @@ func (p *tab) shot(name string) {
 	if shots == "" {
 		return
 	}
-	var png []byte
+	capture := chromedp.FullScreenshot(100)
 	if eval[int](p, "document.documentElement.scrollHeight") > 5000 { // the rest looks the same
-		p.do(chromedp.CaptureScreenshot(&png))
-	} else {
-		p.do(chromedp.FullScreenshot(&png, 100))
+		capture = chromedp.CaptureScreenshot()
 	}
-	if err := os.WriteFile(filepath.Join(shots, name+".png"), png, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(shots, name+".png"), result(p, capture), 0o644); err != nil {
 		p.t.Fatal(err)
 	}
 }

@@ -73,7 +73,7 @@ func TestRecordsAndRedis(t *testing.T) {
 	run("zadd", "c:zset", "1.5", "ann")
 	run("xadd", "c:stream", "*", "event", "login")
 
-	p.do(chromedp.SetValue("input[name=key]", "c:a&b=1", chromedp.ByQuery), chromedp.SendKeys("input[name=key]", kb.Enter, chromedp.ByQuery))
+	p.do(chromedp.SetValue(chromedp.CSS("input[name=key]"), "c:a&b=1"), chromedp.SendKeys(chromedp.CSS("input[name=key]"), kb.Enter))
 	p.wait("binary bytes are escaped", rowWith("binary", `\x00\xFF\n`))
 	p.text("<b>bold</b>")
 	p.wantNoMarkup()

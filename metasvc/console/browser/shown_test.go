@@ -25,7 +25,7 @@ func TestEventsAreSummedUp(t *testing.T) {
 			t.Errorf("%s has %d lines of events, want 5", page, n)
 		}
 	}
-	p.do(chromedp.Click("ol.events summary", chromedp.ByQuery))
+	p.do(chromedp.Click(chromedp.CSS("ol.events summary")))
 	p.wait("each of them can be looked up", "document.querySelector('ol.events details[open] ol').innerText.includes('t1/30: asked pegasus-replica-002 to add')")
 	// The same event after a long pause gets a new line.
 	f.mu.Lock()
