@@ -55,7 +55,7 @@ public class Clients {
                 jedis.incr("Jedis");
                 return jedis.info("server");
             } finally {
-                // At a switch, Jedis 7.1 closes only idle connections, and takes a borrowed one for a
+                // At a switch, Jedis closes only idle connections, and takes a borrowed one for a
                 // connection to the new master.
                 HostAndPort current = pool.getCurrentHostMaster();
                 if (!current.equals(master.getAndSet(current))) {
