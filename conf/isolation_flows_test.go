@@ -36,7 +36,20 @@ func wantDenied(t *testing.T, what string, err error) {
 	}
 }
 
+// wantRestoreDenied expects the same refusal for a restore and for its check.
+func (w *tenants) wantRestoreDenied(t *testing.T, what string, r *proto.RestoreRequest) {
+	t.Helper()
+	_, err := w.owner.Restore(t.Context(), r)
+	wantDenied(t, what, err)
+	_, err = w.owner.CheckRestore(t.Context(), &proto.RestoreCheckRequest{Restore: *r})
+	// Remote commands refuse in text.
+	if err == nil || !strings.HasPrefix(err.Error(), proto.ErrACLDeny.String()) {
+		t.Errorf("the check of %s: %v, want %v", what, err, proto.ErrACLDeny)
+	}
+}
+
 func (w *tenants) restores(t *testing.T) {
+	w.wantRestoreDenied(t, "another user's table", w.restoreOf("secret", w.secretID, "mine.stolen"))
 	for what, change := range map[string]func(*proto.RestoreRequest){
 		"a name with ..":    func(r *proto.RestoreRequest) { r.AppName = "mine./../secret" },
 		"the newest by ID":  func(r *proto.RestoreRequest) { r.TimeStamp = 0 },
@@ -44,8 +57,7 @@ func (w *tenants) restores(t *testing.T) {
 	} {
 		r := w.restoreOf("mine.a", w.secretID, "mine.stolen")
 		change(r)
-		_, err := w.owner.Restore(t.Context(), r)
-		wantDenied(t, what, err)
+		w.wantRestoreDenied(t, what, r)
 	}
 	// The owner restores an own table, which keeps its access list.
 	check(t, w.owner.SetEnvs(t.Context(), "mine.a", map[string]string{access.AllowedEnv: "hr"}))
@@ -56,8 +68,7 @@ func (w *tenants) restores(t *testing.T) {
 	}
 	// After a rename, the old name in the backup gives no access to the table.
 	check(t, w.root.RenameTable(t.Context(), "mine.a", "taken"))
-	_, err = w.owner.Restore(t.Context(), w.restoreOf("mine.a", w.mineID, "mine.stolen"))
-	wantDenied(t, "a table that was renamed", err)
+	w.wantRestoreDenied(t, "a table that was renamed", w.restoreOf("mine.a", w.mineID, "mine.stolen"))
 }
 
 func (w *tenants) recalls(t *testing.T) {

@@ -68,9 +68,9 @@ var (
 )
 
 // The remote commands and HTTP paths that answer without permissions on the cluster. None of the
-// answers may mention the secret table.
+// answers may mention the secret table. restore.check authorizes its request, see wantRestoreDenied.
 var (
-	openCommands = strings.Fields("help whoami backup.list jobs")
+	openCommands = strings.Fields("help whoami backup.list jobs meta-servers restore.check")
 	openPaths    = strings.Fields(`/ /version /ready /recentStartTime /envs/list /console/ /meta/apps /api/v1/login /api/v1/logout
 		/api/v1/me /api/v1/metas /api/v1/overview /api/v1/map`)
 )
