@@ -117,6 +117,9 @@ var wrongs = map[string][]wrong{
 		return last(c.OpenTable(ctx, "none"))
 	},
 		clientlib.ErrRefused, "table none: refused: no such table"}},
+	"Client.SetMetas": {{func(_ context.Context, c *clientlib.Client, _ *clientlib.Table) error {
+		return c.SetMetas([]string{"meta1"})
+	}, clientlib.ErrRefused, "missing port"}},
 	"Client.QueryConfig": {{func(ctx context.Context, c *clientlib.Client, _ *clientlib.Table) error {
 		return last(c.QueryConfig(ctx, "none"))
 	},
