@@ -146,16 +146,28 @@ func suite(t *testing.T, dir, file string, tests int, command ...string) {
 	}
 }
 
+// oldPython returns an interpreter for pypegasus3. The distribution's may be older than the default.
+func oldPython(t *testing.T) string {
+	const usable = "import ensurepip, sys; assert sys.version_info < (3, 13)"
+	for _, interpreter := range []string{"python3", "/usr/bin/python3"} {
+		if _, err := run(suitePatience, "", interpreter, "-c", usable); err == nil {
+			return interpreter
+		}
+	}
+	t.Skip("pypegasus3 does not import on Python 3.13 or newer")
+	return ""
+}
+
 func TestPython(t *testing.T) {
 	t.Parallel() // most of the time goes into installing
-	need(t, "python3", "-m", "venv", "-h")
-	c := client("PEGASUS_PYTHON_CLIENT", "pypegasus3==0.0.1.1")
-	if _, err := run(suitePatience, "", "python3", "-c", "import sys; assert sys.version_info < (3, 13)"); err != nil && strings.HasPrefix(c, "pypegasus3=") {
-		t.Skip("pypegasus3 does not import on Python 3.13 or newer")
+	c, interpreter := client("PEGASUS_PYTHON_CLIENT", "pypegasus3==0.0.1.1"), "python3"
+	if strings.HasPrefix(c, "pypegasus3=") {
+		interpreter = oldPython(t)
 	}
+	need(t, interpreter, "-m", "venv", "-h")
 	python := "bin/python"
 	dir := folder(t, c, func(dir string) (string, error) {
-		if out, err := run(installPatience, dir, "python3", "-m", "venv", "."); err != nil {
+		if out, err := run(installPatience, dir, interpreter, "-m", "venv", "."); err != nil {
 			return out, err
 		}
 		if out, err := run(installPatience, dir, python, "-m", "pip", "install", "--disable-pip-version-check", c); err != nil {

@@ -74,7 +74,7 @@ func library(t *testing.T) string {
 	if _, err := os.Stat(jar); err == nil {
 		return jar
 	}
-	const copyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy"
+	const copyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 	out, err := run(dir, "mvn", "-q", "-B", copyPlugin, "-Dartifact=org.rocksdb:rocksdbjni:6.6.4", "-DoutputDirectory="+dir)
 	if err != nil {
 		testenv.Missing(t, "RocksDB 6.6.4", fmt.Sprintf("Maven failed: %v\n%s", err, out))
@@ -174,7 +174,7 @@ func backup(t *testing.T) (folders []string) {
 // read opens the directories with the old RocksDB and returns their records.
 func read(t *testing.T, jar string, folders []string) map[string]string {
 	t.Helper()
-	out, err := run("", append([]string{"java", "-XX:TieredStopAtLevel=1", "-cp", jar, "testdata/Read.java"}, folders...)...)
+	out, err := run("", append([]string{"java", "-XX:TieredStopAtLevel=1", "--enable-native-access=ALL-UNNAMED", "-cp", jar, "testdata/Read.java"}, folders...)...)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
