@@ -5,7 +5,7 @@ import org.redisson.Redisson;
 import org.redisson.api.*;
 import org.redisson.config.Config;
 import org.springframework.cache.Cache;
-import org.springframework.data.redis.cache.RedisCacheManager;
+import org.springframework.data.redis.cache.*;
 import org.springframework.data.redis.connection.*;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.RedisTemplate;
@@ -80,7 +80,8 @@ public class Frameworks {
     String[] at = ADDRESS.split(":");
     LettuceConnectionFactory factory = new LettuceConnectionFactory(at[0], Integer.parseInt(at[1]));
     factory.start();
-    RedisCacheManager manager = RedisCacheManager.create(factory);
+    // By default, put and clear return before the server has answered.
+    RedisCacheManager manager = RedisCacheManager.builder(RedisCacheWriter.create(factory, c -> c.immediateWrites())).build();
     Cache products = manager.getCache("products"), users = manager.getCache("users");
     List<Callable<Void>> puts = new ArrayList<>();
     for (int i = 0; i < 25_000; i++) {
