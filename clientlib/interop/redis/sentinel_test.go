@@ -143,7 +143,8 @@ func (r *sentinelRun) start(dir, file string, args []string, interpreter ...stri
 
 func (r *sentinelRun) runGoClient(ctx context.Context, addresses []string) {
 	c := redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: addresses, ReadTimeout: 12 * time.Second, MaxRetries: -1,
+		MasterName: "mymaster", SentinelAddrs: addresses,
+		ReadTimeout: 12 * time.Second, DialTimeout: 15 * time.Second, MaxRetries: -1,
 	})
 	defer c.Close()
 	for pace := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-pace {
