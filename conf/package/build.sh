@@ -12,7 +12,7 @@ out=bin/package
 tree=$out/tree
 usr=$tree/usr
 ARCH=$(go env GOARCH)
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 
 fail() {
 	echo "make package: $1" >&2
