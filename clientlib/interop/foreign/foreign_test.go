@@ -146,7 +146,7 @@ func suite(t *testing.T, dir, file string, tests int, command ...string) {
 	}
 }
 
-// oldPython returns an interpreter for pypegasus3. The distribution's may be older than the default.
+// oldPython returns an interpreter for pypegasus3; the distribution's is often older.
 func oldPython(t *testing.T) string {
 	const usable = "import ensurepip, sys; assert sys.version_info < (3, 13)"
 	for _, interpreter := range []string{"python3", "/usr/bin/python3"} {

@@ -66,6 +66,7 @@ func places(t *testing.T, c *redis.Client, key string) {
 		WithCoord:      true, WithDist: true, WithHash: true,
 	}).Result()
 	must(t, err)
+	//lint:ignore SA1019 applications still send GEORADIUS
 	near, err := c.GeoRadius(ctx, key, 7.4, 47, &redis.GeoRadiusQuery{Radius: 10, WithCoord: true, WithDist: true, WithGeoHash: true}).Result()
 	must(t, err)
 	if found = append(found, near...); len(found) != 2 {

@@ -83,6 +83,7 @@ func (b *Builder) endBlock() {
 	if cap(b.file)-at < need {
 		b.file = append(make([]byte, 0, 2*at+need), b.file...)
 	}
+	//lint:ignore SA1019 the stored format is S2
 	packed := s2.Encode(b.file[at+blockHeader:at+need], b.raw)
 	b.file = b.file[:at+blockHeader+len(packed)]
 	le := binary.LittleEndian
