@@ -161,7 +161,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	}
 	j := &Journal{
 		machine: m, fsm: &fsm{m: m}, log: cfg.Logger, self: cfg.Self, election: cfg.election(), file: cfg.Members, fatal: cfg.Fatal,
-		carer:     nonVoterTracker{failedHeartbeats: map[raft.ServerID]bool{}, wake: make(chan struct{}, 1)},
+		carer:     nonVoterTracker{failedHeartbeats: map[raft.ServerID]bool{}, wake: make(chan struct{}, 1), change: make(chanMutex, 1)},
 		confirmer: confirmer{peers: map[Member]*confirming{}, answered: make(chan struct{}, 1)},
 		clock:     cfg.Clock, clockProbed: cfg.ClockProbed,
 		proposals: make(chan []byte, maxProposals),

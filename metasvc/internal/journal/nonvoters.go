@@ -20,8 +20,15 @@ type nonVoterTracker struct {
 	wake             chan struct{}
 
 	// change is held during a membership change and the check that precedes it.
-	change sync.Mutex
+	change chanMutex
 }
+
+// chanMutex is a mutex of capacity 1 that may be held during a wait for the network. A goroutine
+// that waits for a sync.Mutex would stop the simulator's clock.
+type chanMutex chan struct{}
+
+func (m chanMutex) Lock()   { m <- struct{}{} }
+func (m chanMutex) Unlock() { <-m }
 
 // admission is an immutable record of the non-voters that a leader has admitted in its term.
 type admission struct {
