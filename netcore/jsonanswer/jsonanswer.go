@@ -41,7 +41,8 @@ func encode(api sonic.API, v any, indent string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bytes.Contains(text, []byte(`\u`)) || bytes.ContainsRune(text, '\u2028') || bytes.ContainsRune(text, '\u2029') {
+	if bytes.Contains(text, []byte(`\u000`)) || bytes.Contains(text, []byte(`\ufffd`)) ||
+		bytes.ContainsRune(text, '\u2028') || bytes.ContainsRune(text, '\u2029') {
 		text = []byte(standardEscapes.Replace(string(text)))
 	}
 	if indent == "" {
