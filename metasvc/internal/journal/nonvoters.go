@@ -23,8 +23,8 @@ type nonVoterTracker struct {
 	change chanMutex
 }
 
-// chanMutex is a mutex of capacity 1 that may be held during a wait for the network. A goroutine
-// that waits for a sync.Mutex would stop the simulator's clock.
+// chanMutex may be held during a wait for the network; a goroutine that waits for a sync.Mutex
+// would stop the simulator's clock. It must be made with capacity 1: its zero value blocks.
 type chanMutex chan struct{}
 
 func (m chanMutex) Lock()   { m <- struct{}{} }
