@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -58,7 +59,8 @@ func (s Site) Write(dir string) error {
 	s.MetaHosts = group.Hosts
 	p, files := s.plan(), s.files(dir, group)
 	paths := make([]string, 0, len(files))
-	for path, text := range files {
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		text := files[path]
 		switch have, err := os.ReadFile(path); {
 		case errors.Is(err, fs.ErrNotExist):
 			paths = append(paths, path)
@@ -68,7 +70,6 @@ func (s Site) Write(dir string) error {
 			return fmt.Errorf("%s exists and has other contents: repeat the flags of the first time, or choose another directory with --out", path)
 		}
 	}
-	slices.Sort(paths)
 	for _, path := range paths {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err

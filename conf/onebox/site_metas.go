@@ -65,20 +65,29 @@ func without(hosts, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(others, h) })
 }
 
-// previousMetas returns the meta hosts in the first readable configuration of a replica server.
+// previousMetas returns the meta hosts that most configurations of replica servers list, so that
+// one edited file does not make the others look wrong. Write reports the files that disagree.
 func (s Site) previousMetas(dir string) (hosts []string) {
+	var metas []string
+	files, most := map[string]int{}, 0
 	for _, h := range s.Hosts {
-		c, err := conf.LoadReplica(filepath.Join(dir, h, replicaFile))
-		if err != nil {
-			continue // Write reports a file that it does not expect
+		path := filepath.Join(dir, h, replicaFile)
+		text, _ := os.ReadFile(path)
+		line := string(metasLine.Find(text))
+		c, err := conf.LoadReplica(path)
+		if err != nil || line == "" { // without the key, c.Metas is only the default
+			continue
 		}
-		for _, meta := range c.Metas {
-			host, _, _ := net.SplitHostPort(meta)
-			hosts = append(hosts, host)
+		files[line]++
+		if files[line] > most {
+			metas, most = c.Metas, files[line]
 		}
-		return hosts
 	}
-	return nil
+	for _, meta := range metas {
+		host, _, _ := net.SplitHostPort(meta)
+		hosts = append(hosts, host)
+	}
+	return hosts
 }
 
 const joinLine = "join = \"yes\"\n"
