@@ -189,7 +189,7 @@ func (n *Node) readmit(r *Replica) {
 		return
 	}
 	log := n.Logs[n.owner(r.gpid)]
-	r.Err = log.Drain(nil) // frees the segments that the stores have flushed meanwhile
+	r.Err = drainWithRoom(log)
 	for i := range r.tail {
 		m := &r.tail[i]
 		if r.Err != nil {
@@ -200,7 +200,7 @@ func (n *Node) readmit(r *Replica) {
 		}
 		rec := LogRecord(r.gpid, m)
 		if r.Err = log.Append(&rec); r.Err == nil {
-			r.Err = log.Drain(nil)
+			r.Err = drainWithRoom(log)
 		}
 	}
 	if r.Err != nil {
@@ -209,6 +209,13 @@ func (n *Node) readmit(r *Replica) {
 	}
 	r.Err = RemoveSalvage(r.Dir)
 	n.Logger.Info("recovered the log that was saved for a failed replica", zap.Stringer("gpid", r.gpid), zap.Int64("decree", int64(r.Flushed)), zap.Error(r.Err))
+}
+
+// drainWithRoom writes the pending records of a log and makes room for another one, if necessary
+// beyond the total size: nothing commits before the server runs, so all records count as stranded.
+func drainWithRoom(log *mutlog.Log) error {
+	log.AllowStranded(func(proto.GPID, proto.Decree, proto.Ballot) bool { return true })
+	return log.Drain(nil)
 }
 
 // resumeLogs resumes the logs without failed replicas. The others wait for a reason to write, so
