@@ -27,6 +27,7 @@ func TestFailoversCompleteWithoutNameServers(t *testing.T) {
 				testenv.Must(t, simcluster.Await(2*time.Minute, func(ctx context.Context) error {
 					out, _ := c.Shell(ctx, "health", "--json") // it fails while there is a problem
 					if got := strings.Count(out, `"`+problem.LookupFailing.Name+`"`); got != want {
+						time.Sleep(3 * time.Second) // each health reads the metrics of all servers, which is slow
 						return fmt.Errorf("%d entries, want %d:\n%s", got, want, out)
 					}
 					return nil
