@@ -138,6 +138,7 @@ func (s *optionSet) destroy() {
 // if that is not empty.
 func (o Options) build(state *C.pg_state, disk uint64, logDir string) *optionSet {
 	s := &optionSet{db: o.database(), data: o.dataFamily(), meta: o.metaFamily()}
+	s.db.CompactionReadaheadSize(min(s.db.GetCompactionReadaheadSize(), readaheadLimit(blockDevices, disk)))
 	C.pg_options_database(handle(s.db), o.Shared.wbm, C.uint64_t(disk), state, text(logDir), C.size_t(len(logDir)))
 	C.pg_options_data(handle(s.data), state, flag(!o.NoPrefixFilter, 1), flag(!o.LibraryMemtable, 1))
 	s.summarize(state)

@@ -385,6 +385,13 @@ public:
         return FileSystem::GetChildrenFileAttributes(dir, options, files, context); // which asks GetFileSize
     }
 
+    // RocksDB 9 would open the directory for each compaction, under its mutex, to limit the readahead.
+    // A store applies that limit when it opens: see readaheadLimit.
+    FileOptions OptimizeForCompactionTableRead(const FileOptions &options, const rocksdb::ImmutableDBOptions &db) const override
+    {
+        return FileSystem::OptimizeForCompactionTableRead(options, db);
+    }
+
 private:
     IOStatus look(const std::string &name, bool *encrypted, FileKey *key) const
     {
