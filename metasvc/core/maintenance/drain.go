@@ -26,6 +26,10 @@ func (c *Controller) empty(j *state.Job, plan func(proto.GPID, *state.App, *stat
 	if m == nil {
 		return st
 	}
+	// Servers that were drained and restarted together would wait for each other for ever.
+	if j.Kind == state.JobDrain && c.State().Node(node).Incarnation != j.Since {
+		return control.StepState{Failed: "the node restarted before it was drained, and is back in service"}
+	}
 	if c.Behind() { // what is near the node may lack something
 		return control.StepState{Thinking: true}
 	}

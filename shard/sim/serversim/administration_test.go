@@ -313,3 +313,29 @@ func TestDrainAndRestartKeepADecommission(t *testing.T) {
 		s.awaitMode(s.Replicas[4], "")
 	})
 }
+
+// Stop hooks drain all servers at once when a whole cluster stops.
+func TestServersThatStopTogetherReturnToService(t *testing.T) {
+	withNamedTables(t, simcluster.Options{}, func(s namedTables) {
+		for _, server := range s.Replicas {
+			s.shell("drain", server.Address(), "--no-wait", "--yes")
+		}
+		last := s.Replicas[len(s.Replicas)-1]
+		if out := s.shell("drain", last.Address(), "--stopping", "--yes"); !strings.Contains(out, "no other node is in service") {
+			s.t.Errorf("the last server did not give up its drain:\n%s", out)
+		}
+		for _, server := range s.Replicas {
+			testenv.Must(s.t, server.Stop())
+		}
+		for _, server := range s.Replicas {
+			testenv.Must(s.t, server.Start())
+		}
+		for _, server := range s.Replicas {
+			s.awaitMode(server, "in service, alive true")
+		}
+		s.awaitHealthy()
+
+		s.shell("drain", last.Address(), "--stopping", "--yes")
+		s.awaitMode(last, "drained, alive true")
+	})
+}

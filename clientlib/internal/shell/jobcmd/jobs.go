@@ -48,6 +48,8 @@ func JobCommands(s *cli.Shell) []*cobra.Command {
 			return a.Decommission(ctx, args[0])
 		})
 	waitByDefault(drain)
+	drain.Flags().Bool(stoppingFlag, false, "for a stop hook: wait for as long as another node is in service")
+	drain.MarkFlagsMutuallyExclusive(stoppingFlag, noWait)
 	back := s.Command(cli.GroupJobs, "return_node <node>", "return a drained or decommissioned node to service",
 		func(c *cli.Call, args []string) error {
 			return c.Ask(func(ctx context.Context, a admin.Admin) error {
@@ -134,6 +136,9 @@ func starter(s *cli.Shell, use, short string, sure func(c *cli.Call, args []stri
 			return err
 		}); err != nil {
 			return err
+		}
+		if stopping, _ := c.Cmd.Flags().GetBool(stoppingFlag); stopping {
+			return awaitTakeover(c, &job)
 		}
 		if waits {
 			return Follow(c, &job, wait)
