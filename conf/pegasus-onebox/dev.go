@@ -72,7 +72,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 	lifetime := "kept"
 	if o.Dir == "" {
 		if o.Dir, err = os.MkdirTemp("", "pegasus-dev-"); err != nil {
-			return err
+			return fmt.Errorf("%w; name a writable directory with --dir", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 		lifetime = "deleted at exit; --dir keeps it"

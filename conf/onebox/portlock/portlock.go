@@ -3,6 +3,7 @@
 package portlock
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,7 +27,10 @@ func Wait(port int) (Lock, error) { return lock(port, unix.LOCK_EX) }
 
 func lock(port, how int) (Lock, error) {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("pegasus-ports-%d", os.Getuid()))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	switch err := os.MkdirAll(dir, 0o700); {
+	case errors.Is(err, unix.EROFS):
+		return Lock{}, nil // a read-only container, in which no other cluster can lock a port either
+	case err != nil:
 		return Lock{}, err
 	}
 	file, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(port)), os.O_CREATE|os.O_RDWR, 0o600)
@@ -42,6 +46,9 @@ func lock(port, how int) (Lock, error) {
 
 // Release ends the reservation.
 func (l Lock) Release() {
+	if l.file == nil {
+		return
+	}
 	_ = unix.Flock(int(l.file.Fd()), unix.LOCK_UN) // Close keeps the lock while a forked child has the file
 	l.file.Close()
 }
