@@ -160,15 +160,15 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: pegasus
-        app.kubernetes.io/instance: pegasus
         app.kubernetes.io/component: meta
+        app.kubernetes.io/instance: pegasus
+        app.kubernetes.io/name: pegasus
       annotations:
         # A new configuration restarts the servers, one after the other.
         pegasus/configuration: "de1a2368b2993933"
-        prometheus.io/scrape: "true"
         prometheus.io/path: /metrics
         prometheus.io/port: "34601"
+        prometheus.io/scrape: "true"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -236,10 +236,13 @@ spec:
             - {name: raft, containerPort: 34611}
           volumeMounts:
             - {name: configuration, mountPath: /etc/pegasus, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
             - {name: data, mountPath: /var/lib/pegasus}
       volumes:
         - name: configuration
           configMap: {name: pegasus-meta}
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -276,15 +279,15 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: pegasus
-        app.kubernetes.io/instance: pegasus
         app.kubernetes.io/component: replica
+        app.kubernetes.io/instance: pegasus
+        app.kubernetes.io/name: pegasus
       annotations:
         # A new configuration restarts the servers, one after the other.
         pegasus/configuration: "40c9731b327b1dac"
-        prometheus.io/scrape: "true"
         prometheus.io/path: /metrics
         prometheus.io/port: "34801"
+        prometheus.io/scrape: "true"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -350,24 +353,27 @@ spec:
               cpu: "2"
               memory: 8Gi
           # Other servers take the partitions over before this one stops, so that clients notice
-          # nothing. It waits while too few others are up to date. After the restart the server
-          # returns to service by itself.
+          # nothing. It waits while too few others are up to date, unless they all stop. After the
+          # restart the server returns to service by itself.
           lifecycle:
             preStop:
               exec:
                 command:
                   - sh
                   - -c
-                  - exec timeout 540 pegasus-shell drain --wait --yes "${POD_NAME}.pegasus-replica.${POD_NAMESPACE}.svc.cluster.local:34801"
+                  - exec timeout 540 pegasus-shell drain --stopping --yes "${POD_NAME}.pegasus-replica.${POD_NAMESPACE}.svc.cluster.local:34801"
           ports:
             - {name: client, containerPort: 34801}
             - {name: copies, containerPort: 24801}
           volumeMounts:
             - {name: configuration, mountPath: /etc/pegasus, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
             - {name: disk1, mountPath: /var/lib/pegasus/disk1}
       volumes:
         - name: configuration
           configMap: {name: pegasus-replica}
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -29,11 +29,29 @@ redis:
   # no change here: pegasus-shell create db1 -e redis.layout=single,redis.numbered=true
   tables: [db0]
   serviceType: ClusterIP
+  # For that Service, such as the annotation that makes a load balancer internal.
+  serviceAnnotations: {}
   # Further lines for the section [redis] of the configuration file, such as flush = "yes" for FLUSHDB.
   config: ""
 
 nodeSelector: {}
 tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+# The servers do not use the Kubernetes API. An account can give them a cloud role for backups.
+serviceAccount:
+  create: false
+  # "" means the name of the release if create is true, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+
+# Additions to all pods in the format of Kubernetes, such as key files or a shared volume for backups.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 # Backup storage providers, for both kinds of server.
 backup:
@@ -62,7 +80,7 @@ login:
 # Kubernetes refuses to change disk, disks and storageClass of an existing cluster.
 
 meta:
-  # 1, 3 or 5. Only a new cluster takes it from here.
+  # 1, 3 or 5. It cannot change later.
   count: 3
   disk: 10Gi
   # "" means the default class of the Kubernetes cluster.

@@ -34,8 +34,19 @@ the pod before this one. Programs and shells fill in ${POD_NAMESPACE}.
 {{- end }}
 {{- end }}
 
+{{/* The service account of the pods; empty for the default one. */}}
+{{- define "pegasus.account" -}}
+{{ (.Values.serviceAccount).name | default (ternary (include "pegasus.name" .) "" (eq true (.Values.serviceAccount).create)) }}
+{{- end }}
+
 {{/* What the pods of both sets have in common. */}}
 {{- define "pegasus.pod" -}}
+{{- with include "pegasus.account" . -}}
+serviceAccountName: {{ . | quote }}
+{{ end -}}
+{{- with .Values.priorityClassName -}}
+priorityClassName: {{ . | quote }}
+{{ end -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 {{- with .Values.image.pullSecrets }}
@@ -122,9 +133,17 @@ env:
   - {name: PEGASUS_TLS_KEY, value: /etc/pegasus-tls/tls.key}
   - {name: PEGASUS_TLS_SERVER_NAME, value: {{ .Values.tls.serverName | quote }}}
 {{- end }}
-{{- with .Values.backup.secret }}
+{{- with .Values.extraEnv }}
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- if or .Values.backup.secret .Values.extraEnvFrom }}
 envFrom:
+{{- with .Values.backup.secret }}
   - secretRef: {name: {{ . }}}
+{{- end }}
+{{- with .Values.extraEnvFrom }}
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end }}
 startupProbe:
   httpGet: {path: /version, port: client{{ include "pegasus.scheme" . }}}
@@ -147,11 +166,14 @@ livenessProbe:
 resources: {{- toYaml (index .Values .component).resources | nindent 2 }}
 {{- end }}
 
-{{- define "pegasus.annotations" -}}
-# A new configuration restarts the servers, one after the other.
-pegasus/configuration: {{ include (printf "pegasus.%s.toml" .component) . | sha256sum | trunc 16 | quote }}
-prometheus.io/scrape: "true"
-prometheus.io/path: /metrics
+{{/* The metadata of a pod. Users may replace the scrape annotations, but not the selector's labels. */}}
+{{- define "pegasus.pod.metadata" -}}
+{{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/path" "/metrics" "prometheus.io/port" (ternary "34601" "34801" (eq .component "meta")) -}}
+labels: {{- merge (include "pegasus.set.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 2 }}
+annotations:
+  # A new configuration restarts the servers, one after the other.
+  pegasus/configuration: {{ include (printf "pegasus.%s.toml" .component) . | sha256sum | trunc 16 | quote }}
+  {{- merge dict (.Values.podAnnotations | default dict) $scrape | toYaml | nindent 2 }}
 {{- end }}
 
 {{/* A claim for a volume, from a dictionary with its name, size and class. */}}
@@ -175,15 +197,26 @@ prometheus.io/path: /metrics
 {{- if eq .Values.tls.mode "required" }}, scheme: HTTPS{{ end }}
 {{- end }}
 
-{{- define "pegasus.tls.mount" -}}
+{{/* The shell keeps large imports and the files of backups that it verifies in /tmp. */}}
+{{- define "pegasus.mounts" -}}
+- {name: configuration, mountPath: /etc/pegasus, readOnly: true}
+- {name: tmp, mountPath: /tmp}
 {{- if ne .Values.tls.mode "off" }}
 - {name: tls, mountPath: /etc/pegasus-tls, readOnly: true}
 {{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
-{{- define "pegasus.tls.volume" -}}
+{{- define "pegasus.volumes" -}}
+- name: tmp
+  emptyDir: {}
 {{- if ne .Values.tls.mode "off" }}
 - name: tls
   secret: {secretName: {{ .Values.tls.secret }}, defaultMode: 0440}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
 {{- end }}
 {{- end }}

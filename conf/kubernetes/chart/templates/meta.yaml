@@ -1,5 +1,15 @@
 {{- $ := merge (dict "component" "meta") . }}
 {{- $name := printf "%s-meta" (include "pegasus.name" $) }}
+{{- /* The members are in the Raft state, so another count would end the quorum. The volumes outlive an uninstall. */}}
+{{- $installed := ((lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict) }}
+{{- $members := regexFindAll (printf `raft = "%s-\d+\.` $name) (get $installed "meta.toml") -1 | len }}
+{{- $volumes := 0 }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- if regexMatch (printf `^data-%s-\d+$` $name) .metadata.name }}{{ $volumes = add1 $volumes }}{{ end }}
+{{- end }}
+{{- if and (or $members $volumes) (ne (int .Values.meta.count) $members) (ne (int .Values.meta.count) (int $volumes)) }}
+{{- fail (printf "meta.count cannot change from %d to %d: the meta servers would lose their majority" (or $members $volumes) (int .Values.meta.count)) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -49,10 +59,7 @@ spec:
   selector:
     matchLabels: {{- include "pegasus.labels" $ | nindent 6 }}
   template:
-    metadata:
-      labels: {{- include "pegasus.labels" $ | nindent 8 }}
-      annotations: {{- include "pegasus.annotations" $ | nindent 8 }}
-        prometheus.io/port: "34601"
+    metadata: {{- include "pegasus.pod.metadata" $ | nindent 6 }}
     spec:
       {{- include "pegasus.pod" $ | nindent 6 }}
       # On SIGTERM a leader hands over to another server before it ends.
@@ -65,12 +72,11 @@ spec:
             - {name: client, containerPort: 34601}
             - {name: raft, containerPort: 34611}
           volumeMounts:
-            - {name: configuration, mountPath: /etc/pegasus, readOnly: true}
-            {{- include "pegasus.tls.mount" $ | nindent 12 }}
+            {{- include "pegasus.mounts" $ | nindent 12 }}
             - {name: data, mountPath: /var/lib/pegasus}
       volumes:
         - name: configuration
           configMap: {name: {{ $name }}}
-        {{- include "pegasus.tls.volume" $ | nindent 8 }}
+        {{- include "pegasus.volumes" $ | nindent 8 }}
   volumeClaimTemplates:
     {{- include "pegasus.claim" (dict "name" "data" "size" .Values.meta.disk "class" .Values.meta.storageClass) | nindent 4 }}

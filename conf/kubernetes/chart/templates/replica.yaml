@@ -39,6 +39,9 @@ kind: Service
 metadata:
   name: {{ include "pegasus.name" $ }}-redis
   labels: {{- include "pegasus.labels" $ | nindent 4 }}
+  {{- with .Values.redis.serviceAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   type: {{ .Values.redis.serviceType }}
   selector: {{- include "pegasus.labels" $ | nindent 4 }}
@@ -78,10 +81,7 @@ spec:
   selector:
     matchLabels: {{- include "pegasus.set.labels" $ | nindent 6 }}
   template:
-    metadata:
-      labels: {{- include "pegasus.set.labels" $ | nindent 8 }}
-      annotations: {{- include "pegasus.annotations" $ | nindent 8 }}
-        prometheus.io/port: "34801"
+    metadata: {{- include "pegasus.pod.metadata" $ | nindent 6 }}
     spec:
       {{- include "pegasus.pod" $ | nindent 6 }}
       terminationGracePeriodSeconds: {{ $grace }}
@@ -90,15 +90,15 @@ spec:
           command: [pegasus-replica, --config, /etc/pegasus/replica.toml]
           {{- include "pegasus.container" $ | nindent 10 }}
           # Other servers take the partitions over before this one stops, so that clients notice
-          # nothing. It waits while too few others are up to date. After the restart the server
-          # returns to service by itself.
+          # nothing. It waits while too few others are up to date, unless they all stop. After the
+          # restart the server returns to service by itself.
           lifecycle:
             preStop:
               exec:
                 command:
                   - sh
                   - -c
-                  - exec timeout {{ sub $grace 60 }} pegasus-shell drain --wait --yes "${POD_NAME}.{{ include "pegasus.domain" $ }}:34801"
+                  - exec timeout {{ sub $grace 60 }} pegasus-shell drain --stopping --yes "${POD_NAME}.{{ include "pegasus.domain" $ }}:34801"
           ports:
             - {name: client, containerPort: 34801}
             - {name: copies, containerPort: 24801}
@@ -107,15 +107,14 @@ spec:
             - {name: sentinel, containerPort: 26379}
             {{- end }}
           volumeMounts:
-            - {name: configuration, mountPath: /etc/pegasus, readOnly: true}
-            {{- include "pegasus.tls.mount" $ | nindent 12 }}
+            {{- include "pegasus.mounts" $ | nindent 12 }}
             {{- range $i := until (int $.Values.replica.disks) }}
             - {name: disk{{ add1 $i }}, mountPath: /var/lib/pegasus/disk{{ add1 $i }}}
             {{- end }}
       volumes:
         - name: configuration
           configMap: {name: {{ $set }}}
-        {{- include "pegasus.tls.volume" $ | nindent 8 }}
+        {{- include "pegasus.volumes" $ | nindent 8 }}
   volumeClaimTemplates:
     {{- range $i := until (int $.Values.replica.disks) }}
     {{- include "pegasus.claim" (dict "name" (printf "disk%d" (add1 $i)) "size" $.Values.replica.disk "class" $.Values.replica.storageClass) | nindent 4 }}
