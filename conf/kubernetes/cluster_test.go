@@ -25,12 +25,15 @@ const envDir = "PEGASUS_PODS_DIR"
 
 // isolated reruns the test in a process with its own network, mount and PID namespaces. In the
 // parent it returns "", in the child the directory for the pods. The parent deletes that directory,
-// because it does not see the mounts in it.
-func isolated(t *testing.T) string {
+// because it does not see the mounts in it, and calls environment for the child's variables.
+func isolated(t *testing.T, environment func() []string) string {
 	t.Helper()
 	if dir := os.Getenv(envDir); dir != "" {
 		must(t, unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, ""))
 		must(t, unix.Mount("proc", "/proc", "proc", 0, ""))
+		for _, shared := range []string{"/run", "/dev/shm"} { // for the state of ip and podman
+			must(t, unix.Mount("tmpfs", shared, "tmpfs", 0, ""))
+		}
 		must(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
 		run(t, "ip", "link", "set", "lo", "up")
 		run(t, "ip", "address", "add", router+"/32", "dev", "lo")
@@ -47,8 +50,8 @@ func isolated(t *testing.T) string {
 	dir := t.TempDir()
 	must(t, os.Chmod(filepath.Dir(dir), 0o755)) // the pods are not root
 	must(t, os.Chmod(dir, 0o755))
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=10m")
-	cmd.Env = append(os.Environ(), envDir+"="+dir, envGroup+"="+newGroup(t), onebox.EnvBin+"="+programs(t))
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=30m")
+	cmd.Env = slices.Concat(os.Environ(), []string{envDir + "=" + dir}, environment())
 	runtime.LockOSThread() // the signal is sent when the parent's thread exits
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID, Pdeathsig: unix.SIGKILL}
@@ -107,19 +110,15 @@ func removeGroup(t *testing.T, group string) {
 // A cluster starts although DNS names appear only after the servers. Clients see no errors while
 // pods are replaced by ones with other addresses, as in a rolling update, or while one is lost.
 func TestClusterOfPods(t *testing.T) {
-	dir := isolated(t)
+	dir := isolated(t, func() []string { return []string{envGroup + "=" + newGroup(t), onebox.EnvBin + "=" + programs(t)} })
 	if dir == "" {
 		return
 	}
 	k := &kubelet{
 		objects: load(t, "pegasus.yaml"), dir: dir, bin: os.Getenv(onebox.EnvBin), group: os.Getenv(envGroup),
-		names: startNameServer(t, router+":53"),
+		network: newNetwork(t),
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			k.lastWords(t)
-		}
-	})
+	showLogsOnFailure(t, dir)
 	pods := map[set][]*pod{}
 	for i := range 3 {
 		for _, s := range []set{metas, replicas} {
@@ -139,7 +138,7 @@ func TestClusterOfPods(t *testing.T) {
 			t.Error("a server does not know its memory limit")
 		}
 	}
-	c := k.customer(t)
+	c := k.customer(t, nil)
 
 	// again restarts a pod with a new address, which its peers learn only when it is already
 	// serving.
@@ -180,10 +179,15 @@ func programs(t *testing.T) string {
 	return onebox.Daemons(t)
 }
 
-func (k *kubelet) lastWords(t *testing.T) {
-	logs, _ := filepath.Glob(filepath.Join(k.dir, "*.log"))
-	for _, path := range logs {
-		text, _ := os.ReadFile(path)
-		t.Logf("the end of %s:\n%s", filepath.Base(path), text[max(0, len(text)-3000):])
-	}
+func showLogsOnFailure(t *testing.T, dir string) {
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		logs, _ := filepath.Glob(filepath.Join(dir, "*.log"))
+		for _, path := range logs {
+			text, _ := os.ReadFile(path)
+			t.Logf("the end of %s:\n%s", filepath.Base(path), text[max(0, len(text)-3000):])
+		}
+	})
 }

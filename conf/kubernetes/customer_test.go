@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -31,12 +32,14 @@ type customer struct {
 
 const table = "cart"
 
-func (k *kubelet) customer(t *testing.T) *customer {
+// customer starts a client, with TLS unless secure is nil.
+func (n *network) customer(t *testing.T, secure *tls.Config) *customer {
 	t.Helper()
-	resolver := k.names.resolver()
+	resolver := n.names.resolver()
 	dialer := net.Dialer{Resolver: resolver}
 	o := clientlib.Options{
 		Timeout: testenv.Timeout,
+		TLS:     secure,
 		Resolve: resolver.LookupHost,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "tcp4", address)

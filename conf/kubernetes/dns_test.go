@@ -39,6 +39,12 @@ func (s *nameServer) set(name, address string) {
 	s.known[name] = netip.MustParseAddr(address)
 }
 
+func (s *nameServer) remove(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.known, name)
+}
+
 func (s *nameServer) serve() {
 	question := make([]byte, 512)
 	for {

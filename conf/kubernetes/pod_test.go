@@ -6,13 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,21 +21,16 @@ import (
 
 // A kubelet starts daemons as pods: each with a network, a root file system, a user and a memory
 // limit of its own, with the files, the command and the environment of the manifests. The process
-// that uses it is the router between the pods, and must be in namespaces made for it: see isolated.
-//
-//	this process     10.212.0.1, the DNS server
-//	the pods         10.212.1.1 and up; each start gets the next address
+// that uses it must be in namespaces made for it: see isolated.
 type kubelet struct {
 	objects manifests
 	dir     string // of the root file systems
 	bin     string
 	group   string // control group for those of the pods; "" if there is none
-	names   *nameServer
-	started int
+	*network
 }
 
 const (
-	router    = "10.212.0.1"
 	namespace = "shop"
 	domain    = namespace + ".svc.cluster.local"
 	user      = 10001
@@ -57,10 +50,10 @@ var (
 
 // pod is one run of a pod; all runs with the same name share a disk.
 type pod struct {
-	set     set
-	name    string
-	root    string
-	address string
+	set  set
+	name string
+	root string
+	link
 	env     []string
 	log     string
 	process *os.Process
@@ -69,26 +62,21 @@ type pod struct {
 
 func (p *pod) host() string { return p.name + "." + p.set.name + "." + domain }
 
-// begin runs in a pod's network namespace before its program, and sets up the interface, the
-// control group and the root.
+// begin runs in a pod's network namespace before its program, and sets up the control group and
+// the root.
 const begin = `set -e
-read -r _ # until the interface is there
-ip link set lo up
-ip address add "$1/32" dev eth0
-ip link set eth0 up
-ip route add "$2" dev eth0
-ip route add default via "$2"
-[ -z "$3" ] || echo 0 >"$3/cgroup.procs"
-root=$4 user=$5
-shift 5
+[ -z "$1" ] || echo 0 >"$1/cgroup.procs"
+root=$2 user=$3
+shift 3
 exec chroot --userspec="$user:$user" "$root" "$@"
 `
 
 // start starts a pod with a new address, without registering it in DNS.
 func (k *kubelet) start(t *testing.T, s set, i int) *pod {
 	t.Helper()
-	k.started++
-	p := &pod{set: s, name: fmt.Sprintf("%s-%d", s.name, i), address: fmt.Sprintf("10.212.1.%d", k.started), ended: make(chan error, 1)}
+	l, err := k.connect()
+	must(t, err)
+	p := &pod{set: s, name: fmt.Sprintf("%s-%d", s.name, i), link: l, ended: make(chan error, 1)}
 	p.root, p.log = filepath.Join(k.dir, p.name), filepath.Join(k.dir, p.name+".log")
 	stateful := k.objects.object(t, "StatefulSet", s.name)
 	p.env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "POD_NAME=" + p.name, "POD_NAMESPACE=" + namespace,
@@ -101,23 +89,11 @@ func (k *kubelet) start(t *testing.T, s set, i int) *pod {
 	must(t, err)
 	defer log.Close()
 	command := strings.Split(part(t, stateful, `command: \[(.*)\]`), ", ")
-	cmd := exec.Command("sh", append([]string{"-c", begin, "sh", p.address, router, k.groupFor(t, p), p.root, fmt.Sprint(user)}, command...)...)
+	cmd := exec.Command("nsenter", append([]string{"--net=" + p.netns(), "sh", "-c", begin, "sh", k.groupFor(t, p), p.root, fmt.Sprint(user)}, command...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = p.env, log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET}
-	ready, err := cmd.StdinPipe()
-	must(t, err)
 	must(t, cmd.Start())
 	p.process = cmd.Process
-	link := fmt.Sprintf("pod%d", k.started)
-	run(t, "ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", fmt.Sprint(cmd.Process.Pid))
-	run(t, "ip", "address", "add", router+"/32", "dev", link)
-	run(t, "ip", "link", "set", link, "up")
-	run(t, "ip", "route", "add", p.address, "dev", link)
-	// When the pod is gone, nothing answers for its address.
-	run(t, "ip", "route", "add", "blackhole", p.address, "metric", "100")
-	_, err = io.WriteString(ready, "\n")
-	must(t, errors.Join(err, ready.Close()))
-	go func() { p.ended <- cmd.Wait() }()
+	go func() { p.ended <- errors.Join(cmd.Wait(), p.disconnect()) }()
 	return p
 }
 
@@ -148,8 +124,8 @@ func (k *kubelet) furnish(t *testing.T, p *pod) {
 		}
 	}
 	for name, text := range map[string]string{
-		"etc/hosts":                 fmt.Sprintf("127.0.0.1 localhost\n%s %s %s\n", p.address, p.host(), p.name),
-		"etc/resolv.conf":           fmt.Sprintf("search %s svc.cluster.local cluster.local\nnameserver %s\noptions ndots:5\n", domain, router),
+		"etc/hosts":                 p.hosts(p.host()),
+		"etc/resolv.conf":           resolvConf,
 		"etc/nsswitch.conf":         "hosts: files dns\n",
 		"etc/pegasus/" + p.set.file: k.objects.file(t, p.set.name, p.set.file),
 	} {
@@ -215,7 +191,7 @@ func (p *pod) answers(t *testing.T, page string) {
 
 // exec runs a command line in a pod, as kubectl exec and hooks do.
 func (p *pod) exec(ctx context.Context, line string) (string, error) {
-	cmd := exec.CommandContext(ctx, "nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", p.process.Pid),
+	cmd := exec.CommandContext(ctx, "nsenter", "--net="+p.netns(),
 		"chroot", fmt.Sprintf("--userspec=%d:%d", user, user), p.root, "sh", "-c", line)
 	cmd.Env = p.env
 	out, err := cmd.CombinedOutput()
@@ -237,11 +213,20 @@ func (k *kubelet) stop(t *testing.T, p *pod) {
 	}
 }
 
-func run(t *testing.T, name string, args ...string) {
-	t.Helper()
-	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-		t.Fatalf("%s %s: %v: %s", name, strings.Join(args, " "), err, out)
+// output runs a command. Its error includes the output.
+func output(name string, args ...string) (string, error) {
+	out, err := exec.Command(name, args...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, out)
 	}
+	return string(out), err
+}
+
+func run(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	out, err := output(name, args...)
+	must(t, err)
+	return out
 }
 
 func must(t *testing.T, err error) {
