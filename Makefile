@@ -56,7 +56,7 @@ ANY_TIER    := quick $(filter-out full race,$(OTHER_TIERS))
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
-	test-system test-all test-gate console-deps test-programs race-programs fuzz sanitize checksums image \
+	test-system test-all test-gate console-deps test-programs race-programs fuzz sanitize checksums image container-package release-test image-test \
 	console-test test-race stress sim planted-fresh mutate faults faults-large faults-busy upgrade-test package-test arm64-test apache-test bench perf perf-counts perf-micro sim-scale $(SCENARIOS:%=bench-%)
 
 ##@ Building
@@ -83,6 +83,9 @@ release: deps ## build the programs into bin/release/ with an optimised RocksDB 
 
 package: release ## build a .deb and a .tar.gz of the release into bin/package/, for any Linux since 2021 of this architecture (VERSION=1.2.3)
 	@sh conf/package/build.sh bin/release $(MAINS)
+
+container-package: ## make package in a Debian container, on any other Linux (CONTAINERS=docker or podman)
+	sh conf/package/in-container.sh $(CONTAINERS) '$(VERSION)'
 
 checksums: ## write bin/package/SHA256SUMS for the packages there
 	cd bin/package && sha256sum *.deb *.tar.gz >SHA256SUMS
@@ -214,6 +217,14 @@ faults-busy: ## a cluster at full CPU load for SECONDS=600 must put no server on
 
 upgrade-test: deps ## upgrade a cluster under load from the servers of RELEASE (default: the oldest that is supported), back, again, and finalize
 	@sh .ci/upgrade-test $(RELEASE)
+
+release-test: deps $(if $(PEGASUS_BIN),,release) ## the stores' tests with the RocksDB of releases, and the system tier on bin/release or PEGASUS_BIN
+	@flags=$$(sh engine/rocks/build-release.sh $(ROCKSDB)) && \
+		RELEASE_FLAGS=$$flags PEGASUS_BIN=$(abspath $(or $(PEGASUS_BIN),bin/release)) $(SUITE_RUN) release system
+
+image-test: ## as root: build the image, and run its development server and the Helm chart in containers
+	@sh .ci/deps image
+	@TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh conf/kubernetes/image-test.sh
 
 package-test: ## as root, in fresh systems of Debian 12 and 13: the quick start of the README; install, upgrade and remove the package
 	@sh .ci/deps package

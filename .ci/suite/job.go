@@ -22,6 +22,7 @@ type job struct {
 	parallel int // tests of a package that run side by side
 
 	race, short bool
+	release     bool // it links the RocksDB of releases, with the shell commands in RELEASE_FLAGS
 	quick       bool // its tests may use no installed program, and are never repeated
 	steady      bool // the cluster for a separate module has long leases
 }
@@ -72,6 +73,10 @@ func (j job) command() *exec.Cmd {
 		"-count=" + cmp.Or(os.Getenv("COUNT"), "1"), "-timeout=" + cmp.Or(os.Getenv("TEST_TIMEOUT"), "40m"),
 		fmt.Sprint("-p=", packages), fmt.Sprint("-parallel=", j.parallel),
 		"-run=" + strings.TrimSuffix(cmp.Or(j.names, j.tests.pattern())+"/"+j.subtests, "/"),
+	}
+	if j.release { // as `make release` compiles; the later -tags wins
+		args = slices.Concat([]string{"sh", "-c", `eval "$RELEASE_FLAGS" && exec "$@"`, "sh"}, args,
+			[]string{"-trimpath", "-tags=release,grocksdb_clean_link," + j.tag})
 	}
 	for _, folder := range j.tests.folders() {
 		args = append(args, "./"+strings.TrimPrefix(folder+"/", module+"/"))

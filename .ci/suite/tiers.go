@@ -57,6 +57,11 @@ func (t test) isHeavy() bool {
 	return t.folder == "conf" || t.folder == "clientlib" || t.within(e2e+"/keymoves", e2e+"/files", "perf", "engine", "clientlib/tabular")
 }
 
+// checksStores reports whether a test checks RocksDB's behaviour or files in its own process.
+func (t test) checksStores() bool {
+	return t.within("engine/rocks", "engine/rrdb", "shard/bulkfiles", "shard/damagetest", "shard/internal/copies", "shard/internal/storage")
+}
+
 // needsRaceDetector leaves out RocksDB, whose threads are invisible to the detector.
 func (t test) needsRaceDetector() bool {
 	return t.module == "." && t.tag != tagPlanted && (t.concurrent || slices.Contains(shared, t.folder) || t.within(nodeTests)) &&
@@ -140,6 +145,9 @@ func phasesOf(tier string, all tests, names string) ([]phase, error) {
 			{"system, heavy", 2, job{tag: tagSystem, parallel: cores}.each(busy)},
 			{"system", 2, job{tag: tagSystem, parallel: cores + 1}.each(others)},
 		}, nil
+	case "release":
+		stores := slices.Concat(unit, all.where(test.isSystem)).where(test.checksStores)
+		return []phase{{tier, 2, job{tag: tagSystem, release: true, parallel: cores}.each(stores)}}, nil
 	case "race":
 		j := job{names: names, tag: tagSystem, race: true, short: true, parallel: 2 * cores}
 		return []phase{{tier, 1, j.together(all.where(test.needsRaceDetector))}}, nil

@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-all, test-race, interop, faults, sim SECONDS=900, fuzz, sanitize, upgrade-test]
+        target: [test-all, test-race, interop, faults, sim SECONDS=900, fuzz, sanitize, upgrade-test, release-test PEGASUS_BIN=bin/package/tree/usr/bin]
     steps:
       - uses: actions/checkout@v6.0.0
         with:
@@ -20,6 +20,8 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/languages
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # for network faults and small disks
+      - run: make container-package
+        if: startsWith(matrix.target, 'release-test')
       - run: make test-deps ${{ matrix.target }}
       - uses: actions/upload-artifact@v7.0.0
         if: failure() && matrix.target == 'fuzz'

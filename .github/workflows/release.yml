@@ -14,8 +14,10 @@ jobs:
           fetch-depth: 0 # the linters and the upgrade test need earlier commits
           persist-credentials: false
       - uses: ./.github/actions/languages
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # for network faults and small disks
+      - run: make container-package image VERSION="${GITHUB_REF_NAME#v}"
       - run: make check test
-      - run: make package image VERSION="${GITHUB_REF_NAME#v}"
+      - run: make release-test PEGASUS_BIN=bin/package/tree/usr/bin
       - run: docker save "pegasus:${GITHUB_REF_NAME#v}" | gzip >"bin/package/pegasus-${GITHUB_REF_NAME#v}-image.tar.gz"
         shell: bash # with pipefail
       - run: make checksums

@@ -19,14 +19,21 @@ type Hold struct {
 	point   holdpoint.Point
 }
 
-// Hold sets a hold. It ends the test as testenv.Missing does if the daemons have no hold points.
+// Hold sets a hold. It ends the test as testenv.Missing does if a development build has no hold points.
 func (c *Cluster) Hold(point holdpoint.Point) Hold {
 	c.t.Helper()
 	build, err := buildinfo.ReadFile(onebox.Program(c.t, "shard/pegasus-replica"))
 	c.Must(err)
-	if !slices.ContainsFunc(build.Settings, func(s debug.BuildSetting) bool {
-		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), holdpoint.Tag)
-	}) {
+	hasTag := func(tag string) bool {
+		return slices.ContainsFunc(build.Settings, func(s debug.BuildSetting) bool {
+			return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), tag)
+		})
+	}
+	switch {
+	case hasTag(holdpoint.Tag):
+	case hasTag("release"):
+		c.t.Skip("a release has no hold points")
+	default:
 		testenv.Missing(c.t, "a server with hold points", "run `make test RUN="+topLevel(c.t)+"`")
 	}
 	for _, n := range c.Nodes {

@@ -1,5 +1,5 @@
 name: Languages
-description: Installs the Python, Node.js and Java that tests and linters run. make deps provides Go.
+description: Installs the Python, Node.js, Java and micromamba that tests and linters run. make deps provides Go.
 runs:
   using: composite
   steps:
@@ -11,3 +11,7 @@ runs:
       with:
         distribution: temurin
         java-version: 25
+    - uses: mamba-org/setup-micromamba@v3.2.1 # without it, the tests with S3, Helm and newer Redis servers are skipped
+      with:
+        micromamba-version: 2.9.0-0
+        init-shell: none
