@@ -17,6 +17,24 @@ type stallEntry struct {
 	Total  int64            `json:"total_us"`
 	Cause  string           `json:"cause"`
 	Causes map[string]int64 `json:"causes_us"`
+	Series *seriesEntry     `json:"series,omitempty"`
+}
+
+type seriesEntry struct {
+	Count  int              `json:"count"`
+	Total  int64            `json:"total_us"`
+	Window int64            `json:"window_us"`
+	Causes map[string]int64 `json:"causes_us"`
+}
+
+func microsByCause(b *loopstall.Breakdown) map[string]int64 {
+	micros := map[string]int64{}
+	for c, d := range b {
+		if d.Microseconds() > 0 {
+			micros[loopstall.Cause(c).String()] = d.Microseconds()
+		}
+	}
+	return micros
 }
 
 func (s *Server) stallsPage(count, seen string) httpfront.Response {
@@ -26,11 +44,12 @@ func (s *Server) stallsPage(count, seen string) httpfront.Response {
 		for i, st := range stalls {
 			entries[i] = stallEntry{
 				Seq: st.Seq, At: st.At.Format(pageTime), Shard: st.Shard, Stage: st.Stage.String(), Table: st.Table,
-				Total: st.Total.Microseconds(), Cause: st.Causes.Main().String(), Causes: map[string]int64{},
+				Total: st.Total.Microseconds(), Cause: st.Causes.Main().String(), Causes: microsByCause(&st.Causes),
 			}
-			for c, d := range st.Causes {
-				if d.Microseconds() > 0 {
-					entries[i].Causes[loopstall.Cause(c).String()] = d.Microseconds()
+			if series := st.Series; series != nil {
+				entries[i].Series = &seriesEntry{
+					Count: series.Count, Total: series.Total.Microseconds(), Window: series.Window.Microseconds(),
+					Causes: microsByCause(&series.Causes),
 				}
 			}
 		}

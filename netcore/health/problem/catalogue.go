@@ -124,9 +124,9 @@ var (
 		Remedy: "Find the costly requests with `slow_log`, and hot keys with `detect_hotkey`. Limit the table with `set_app_envs` " +
 			"(`replica.read_throttling`, `replica.write_throttling`), or spread its load: `split` it, or add servers and `rebalance`."})
 	LoopStalled = define(Kind{Name: "loop_stalled", Severity: info,
-		Meaning: "The event loops of a replica server have stalled for half a second or more in the last minute, which delayed all of their requests. " +
-			"The entry divides the longest stall by cause.",
-		Remedy: "`slow_log` lists the stalls. For run_queue, throttled or paused, give the server its own processors, without a CPU limit. " +
+		Meaning: "In the last minute, the event loops of a replica server have stalled for half a second or more, or one has lost a large share " +
+			"of its time to short stalls. That delayed all of their requests. The entry divides the time by cause.",
+		Remedy: "`slow_log` lists the stalls. For run_queue, lock, throttled or paused, give the server its own processors, without a CPU limit. " +
 			"For cpu, look at the named table's requests. For gc, give the server more memory. For disk, check the disks and turn off swap."})
 	MemoryExhausted = define(Kind{Name: "memory_exhausted", Severity: warning,
 		Meaning: "For several seconds, requests on a replica server have waited or been refused because a part of its memory budget is used up.",

@@ -36,6 +36,12 @@ type Breakdown [Causes]time.Duration
 // Main returns the cause of the largest part.
 func (b *Breakdown) Main() Cause { return Cause(slices.Index(b[:], slices.Max(b[:]))) }
 
+func (b *Breakdown) add(other *Breakdown) {
+	for c, d := range other {
+		b[c] += d
+	}
+}
+
 // move attributes at most d of one cause to another, and returns the rest of d.
 func (b *Breakdown) move(from, to Cause, d time.Duration) time.Duration {
 	moved := min(max(d, 0), b[from])

@@ -4,6 +4,7 @@
 // A loop reports a stall with its own CPU and run queue time (package lag). The rest is known only
 // off the loops: the Recorder samples the process's throttling and garbage collection, and the
 // system call in which an overdue loop is blocked. The rules that divide a stall are in causes.go.
+// Stalls that are too short to be kept singly are added up by the rules in series.go.
 package loopstall
 
 import (
@@ -12,6 +13,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +38,8 @@ const (
 	// Kept is the number of stalls that are kept.
 	Kept = 256
 
-	// A problem is listed while the notable stalls of the last problemWindow add up to problemSum.
+	// A problem is listed while the notable stalls of the last problemWindow add up to problemSum,
+	// or while a series was reported within it.
 	problemWindow = time.Minute
 	problemSum    = 500 * time.Millisecond
 )
@@ -50,6 +53,8 @@ type Stall struct {
 	Table  string
 	Total  time.Duration
 	Causes Breakdown
+	// Series is set if the stall is kept as the longest of many short ones.
+	Series *Series
 
 	ended time.Time // monotonic
 }
@@ -60,7 +65,11 @@ func (s *Stall) String() string {
 	if s.Table != "" {
 		text += " of table " + s.Table
 	}
-	return text + ": " + s.Causes.String()
+	text += ": " + s.Causes.String()
+	if s.Series != nil {
+		text += "; the longest of " + s.Series.String()
+	}
+	return text
 }
 
 // Loop is the part of a lag.Meter that other goroutines may use.
@@ -89,6 +98,9 @@ type Recorder struct {
 	total  uint64
 	sums   []loopSum
 	events [Causes]Event
+	short  window
+	// series is the last stall that was kept for its series. Others may have displaced it in recent.
+	series *Stall
 }
 
 // loopSum counts all stalls of a loop, also the short ones.
@@ -98,7 +110,9 @@ type loopSum struct {
 }
 
 // New returns the recorder of a server with so many loops.
-func New(c Config, loops int) *Recorder { return &Recorder{Config: c, sums: make([]loopSum, loops)} }
+func New(c Config, loops int) *Recorder {
+	return &Recorder{Config: c, sums: make([]loopSum, loops), short: window{loops: make([]windowLoop, loops)}}
+}
 
 // Run samples the loops until the context ends. changed is called when the problem begins or ends.
 func (r *Recorder) Run(ctx context.Context, loops []Loop, changed func()) {
@@ -108,6 +122,7 @@ func (r *Recorder) Run(ctx context.Context, loops []Loop, changed func()) {
 	listed := false
 	for due := time.Now(); ; {
 		s.look(due, r.explained)
+		r.advance(time.Now())
 		if now := len(r.Problems()) > 0; now != listed {
 			listed = now
 			changed()
@@ -165,24 +180,44 @@ func (r *Recorder) explained(shard int, measured *lag.Stall, causes Breakdown) {
 // Add records a stall.
 func (r *Recorder) Add(s Stall) {
 	slow := time.Duration(r.SlowAfter.Load())
-	r.keep(&s, min(cmp.Or(slow, Notable), Notable))
+	r.count(&s, min(cmp.Or(slow, Notable), Notable))
 	if slow > 0 && s.Total >= max(slow, Notable) {
 		r.Logger.Warn("event loop stalled", zap.Int("shard", s.Shard), zap.Duration("for", s.Total), zap.Stringer("stage", s.Stage),
 			zap.String("table", s.Table), zap.Stringer("causes", &s.Causes))
 	}
 }
 
-func (r *Recorder) keep(s *Stall, threshold time.Duration) {
+// advance records the series of a window that has ended.
+func (r *Recorder) advance(now time.Time) {
+	r.mu.Lock()
+	s := r.short.advance(now)
+	if s != nil {
+		r.series = s
+		r.keep(s)
+	}
+	r.mu.Unlock()
+	if s != nil && r.SlowAfter.Load() > 0 {
+		r.Logger.Warn("event loop stalled repeatedly", zap.Int("shard", s.Shard), zap.Stringer("series", s.Series))
+	}
+}
+
+// count adds a stall to the sums, and keeps it if it reaches the threshold.
+func (r *Recorder) count(s *Stall, threshold time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	sum := &r.sums[s.Shard]
 	sum.stalls++
-	for c, d := range s.Causes {
-		sum.causes[c] += d
+	sum.causes.add(&s.Causes)
+	if s.Total < Notable {
+		r.short.add(s)
 	}
-	if s.Total < threshold {
-		return
+	if s.Total >= threshold {
+		r.keep(s)
 	}
+}
+
+// keep adds a stall to the slow log and to its event. The caller holds mu.
+func (r *Recorder) keep(s *Stall) {
 	if len(r.recent) == Kept {
 		r.recent = slices.Delete(r.recent, 0, 1)
 	}
@@ -209,22 +244,29 @@ func (r *Recorder) problemsAt(now time.Time) []proto.Problem {
 	var worst *Stall
 	var sum time.Duration
 	count := 0
-	for i := len(r.recent) - 1; i >= 0 && now.Sub(r.recent[i].ended) < problemWindow; i-- {
-		if s := &r.recent[i]; s.Total >= Notable {
+	// The stall of a series is kept later than it ended, so recent is not sorted by time.
+	for i := len(r.recent) - 1; i >= 0; i-- {
+		if s := &r.recent[i]; s.Total >= Notable && now.Sub(s.ended) < problemWindow {
 			sum, count = sum+s.Total, count+1
 			if worst == nil || s.Total > worst.Total {
 				worst = s
 			}
 		}
 	}
-	if sum < problemSum {
+	var details []string
+	if s := r.series; s != nil && now.Sub(s.ended) < problemWindow {
+		details = append(details, fmt.Sprintf("event loop %d had %v", s.Shard, s.Series))
+	}
+	if sum >= problemSum {
+		details = append(details, worst.String())
+		if count > 1 {
+			details = append(details, fmt.Sprintf("%d stalls of %v together in the last minute", count, sum.Round(time.Millisecond)))
+		}
+	}
+	if details == nil {
 		return nil
 	}
-	detail := worst.String()
-	if count > 1 {
-		detail += fmt.Sprintf("; %d stalls of %v together in the last minute", count, sum.Round(time.Millisecond))
-	}
-	return []proto.Problem{problem.LoopStalled.New("", detail)}
+	return []proto.Problem{problem.LoopStalled.New("", strings.Join(details, "; "))}
 }
 
 // Families adds the metrics of the stalls.
