@@ -132,6 +132,7 @@ check: deps ## formatting, vet, staticcheck and ESLint of newer files, actionlin
 docs: deps ## regenerate the reference pages and the import table of the manual
 	go test -count=1 -tags system ./conf/reference -update-docs
 	go test -count=1 -run 'TestImportTable|TestReferenceOf' ./conf ./clientlib/internal/shell -update-docs
+	go test -count=1 -run TestAlertsListAllOperations ./shard/internal/observability/meter -update-docs
 
 test-unit: deps ## the part of make test without clusters and planted bugs
 	@$(SUITE_RUN) unit

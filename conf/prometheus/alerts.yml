@@ -1,8 +1,8 @@
 # Alert rules for Prometheus. Every rule says in its annotations what to look at. The tests in alerts_test.yml are run by
 # `make test-system SUBJECT=conf/prometheus`, or by hand: promtool test rules alerts_test.yml.
 #
-# One Prometheus may watch several clusters. They are told apart by cluster_name, and where they have the same name by the
-# labels `cluster` or `namespace` of their targets.
+# One Prometheus may watch several clusters. They are told apart by the labels `cluster` and `namespace` of their targets, so
+# every aggregation and every on(...) must keep both. `make docs` writes the lists of operations in op=~"...".
 groups:
   - name: pegasus
     rules:
@@ -47,7 +47,7 @@ groups:
         expr: |
           up{job=~"pegasus.*"} == 0
           or up{app_kubernetes_io_name="pegasus"} == 0
-          or up == 0 and on (job, instance) last_over_time(pegasus_build_info[1d])
+          or up == 0 and on (cluster, namespace, job, instance) last_over_time(pegasus_build_info[1d])
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -56,16 +56,21 @@ groups:
 
       - alert: PegasusNoMetaLeader
         # How many leaders the meta servers of a cluster name: those that are heard, and none where all are silent. Meta
-        # servers of earlier releases do not say which cluster they belong to.
+        # servers of earlier releases do not say which cluster they belong to. The last term is for a Prometheus that sees no
+        # server at all.
         expr: |
           (
             count by (cluster_name, cluster, namespace) (
               count by (cluster_name, cluster, namespace, leader) (
-                pegasus_meta_raft_leader * on (job, instance) group_left (cluster_name) pegasus_meta_cluster
+                pegasus_meta_raft_leader * on (cluster, namespace, job, instance) group_left (cluster_name) pegasus_meta_cluster
               )
             )
             or 0 * max by (cluster_name, cluster, namespace) (last_over_time(pegasus_meta_cluster[1d]))
-            or (sum(pegasus_meta_leading) or vector(0)) unless on () last_over_time(pegasus_meta_cluster[1d])
+            or (
+              sum by (cluster, namespace) (pegasus_meta_leading)
+              or 0 * count by (cluster, namespace) (last_over_time({__name__=~"pegasus_meta_leading|pegasus_build_info"}[1d]))
+            ) unless on (cluster, namespace) last_over_time(pegasus_meta_cluster[1d])
+            or 0 * absent(last_over_time({__name__=~"pegasus_meta_leading|pegasus_build_info"}[1d]))
           ) != 1
         for: 30s
         labels: {severity: critical}
@@ -82,7 +87,7 @@ groups:
           description: "It is cut off from the other meta servers, or there is no leader. Until it is back the group tolerates one failure less."
 
       - alert: PegasusMetaElections
-        expr: max(delta(pegasus_meta_raft_term[15m])) > 5
+        expr: max by (cluster, namespace) (delta(pegasus_meta_raft_term[15m])) > 5
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} elections of a meta leader in 15 minutes"
@@ -91,9 +96,9 @@ groups:
       - alert: PegasusMetaBehind
         # Compared with the others that follow the same leader.
         expr: |
-          max by (leader) (pegasus_meta_raft_commit_index * on (job, instance) group_left (leader) pegasus_meta_raft_leader)
-          - on (leader) group_right ()
-          (pegasus_meta_raft_applied_index * on (job, instance) group_left (leader) pegasus_meta_raft_leader)
+          max by (cluster, namespace, leader) (pegasus_meta_raft_commit_index * on (cluster, namespace, job, instance) group_left (leader) pegasus_meta_raft_leader)
+          - on (cluster, namespace, leader) group_right ()
+          (pegasus_meta_raft_applied_index * on (cluster, namespace, job, instance) group_left (leader) pegasus_meta_raft_leader)
           > 1000
         for: 5m
         labels: {severity: warning}
@@ -110,7 +115,7 @@ groups:
           description: "A snapshot is due every 8192 entries. The server's log says why it fails; look for a full disk. Until then the Raft log keeps growing."
 
       - alert: PegasusNodesDead
-        expr: max(pegasus_meta_nodes{state="dead"}) > 0
+        expr: max by (cluster, namespace) (pegasus_meta_nodes{state="dead"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -167,7 +172,7 @@ groups:
           description: "It still serves, but gets no changes of tables or rights. Check the path between the two: firewalls and the MTU."
 
       - alert: PegasusPartitionsUnserved
-        expr: sum by (table) (pegasus_meta_partitions{health=~"dead|unreadable"}) > 0
+        expr: sum by (cluster, namespace, table) (pegasus_meta_partitions{health=~"dead|unreadable"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -175,7 +180,7 @@ groups:
           description: "They serve neither reads nor writes. A dead partition has lost all its members: bring one of its servers back, only they have the data."
 
       - alert: PegasusPartitionsUnwritable
-        expr: sum by (table) (pegasus_meta_partitions{health="unwritable"}) > 0
+        expr: sum by (cluster, namespace, table) (pegasus_meta_partitions{health="unwritable"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -183,7 +188,7 @@ groups:
           description: "They have fewer replicas than mutation_2pc_min_replica_count requires. Bring servers back or add new ones."
 
       - alert: PegasusPartitionsIll
-        expr: sum by (table) (pegasus_meta_partitions{health="ill"}) > 0
+        expr: sum by (cluster, namespace, table) (pegasus_meta_partitions{health="ill"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -191,7 +196,7 @@ groups:
           description: "The console shows for each partition what is being done or what it is waiting for."
 
       - alert: PegasusUnavailable
-        expr: sum by (table) (increase(pegasus_meta_probes_total{result="failed"}[5m])) / sum by (table) (increase(pegasus_meta_probes_total[5m])) > 0.01
+        expr: sum by (cluster, namespace, table) (increase(pegasus_meta_probes_total{result="failed"}[5m])) / sum by (cluster, namespace, table) (increase(pegasus_meta_probes_total[5m])) > 0.01
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -200,7 +205,7 @@ groups:
 
       - alert: PegasusPartitionHot
         expr: |
-          max by (table) (
+          max by (cluster, namespace, table) (
             pegasus_meta_partition_requests_per_second{partition="busiest"} > 1000
             and ignoring (partition)
             pegasus_meta_partition_requests_per_second{partition="busiest"}
@@ -213,7 +218,7 @@ groups:
           description: "The console lists the hot keys of the table. More partitions do not help against a single hot key; spread it over several, or cache it in the application."
 
       - alert: PegasusReplicasFailed
-        expr: sum by (instance) (pegasus_replicas{role="failed"}) > 0
+        expr: sum by (cluster, namespace, instance) (pegasus_replicas{role="failed"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -259,7 +264,7 @@ groups:
           description: "Flushes cannot keep up with writes, or log.max_total_size is too small for the write load."
 
       - alert: PegasusLogSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(pegasus_log_write_duration_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, instance, le) (rate(pegasus_log_write_duration_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -274,6 +279,19 @@ groups:
           summary: "event loop {{ $labels.shard }} of {{ $labels.instance }} is {{ $value | humanizePercentage }} busy"
           description: "Its requests are queueing. Move partitions to other servers, or use more shards."
 
+      - alert: PegasusLoopStalls
+        # Load alone causes cpu, run_queue and lock. PegasusLoopBusy covers the first, and the others have a higher threshold.
+        expr: |
+          max by (cluster, namespace, instance, cause) (
+            rate(pegasus_loop_stall_seconds_total{cause!~"cpu|run_queue|lock"}[5m]) > 0.1
+            or rate(pegasus_loop_stall_seconds_total{cause=~"run_queue|lock"}[5m]) > 0.5
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "an event loop of {{ $labels.instance }} loses {{ $value | humanizePercentage }} of its time to stalls: {{ $labels.cause }}"
+          description: "All of its requests wait meanwhile. For throttled, remove the CPU limit. For run_queue, lock or paused, give the server its own processors. For gc, give it more memory. For disk, turn off swap. `slow_log` lists the stalls."
+
       - alert: PegasusLoopHangs
         expr: pegasus_loop_unanswered_seconds > 10
         labels: {severity: critical}
@@ -282,7 +300,7 @@ groups:
           description: "Its partitions serve nothing, and other servers do not take over while the server itself seems alive. Save a goroutine dump if the debug port is enabled, then restart the server."
 
       - alert: PegasusReadsSlow
-        expr: histogram_quantile(0.99, sum by (table, op, le) (rate(pegasus_table_request_duration_seconds_bucket{op=~"get|ttl|multi_get|batch_get|sortkey_count|scan"}[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, table, op, le) (rate(pegasus_table_request_duration_seconds_bucket{op=~"get|ttl|multi_get|batch_get|sortkey_count|scan|redis_read|transaction_read"}[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -290,7 +308,7 @@ groups:
           description: "The slow log (in the console, or remote command slow-log) shows where the time is spent."
 
       - alert: PegasusWritesSlow
-        expr: histogram_quantile(0.99, sum by (table, op, le) (rate(pegasus_table_request_duration_seconds_bucket{op!~"get|ttl|multi_get|batch_get|sortkey_count|scan"}[5m]))) > 0.2
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, table, op, le) (rate(pegasus_table_request_duration_seconds_bucket{op=~"put|multi_put|remove|multi_remove|incr|check_and_set|check_and_mutate|redis_write|transaction"}[5m]))) > 0.2
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -298,7 +316,7 @@ groups:
           description: "The slow log (in the console, or remote command slow-log) shows where the time is spent."
 
       - alert: PegasusRequestsRefused
-        expr: sum by (instance, error) (rate(pegasus_requests_failed_total{error=~"ERR_BUSY|ERR_CAPACITY_EXCEEDED|ERR_DISK_INSUFFICIENT|ERR_LOCAL_APP_FAILURE"}[5m])) > 1
+        expr: sum by (cluster, namespace, instance, error) (rate(pegasus_requests_failed_total{error=~"ERR_BUSY|ERR_CAPACITY_EXCEEDED|ERR_DISK_INSUFFICIENT|ERR_LOCAL_APP_FAILURE"}[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -331,7 +349,7 @@ groups:
           description: "They expired in a queue, or found it full. The panel Time used by table shows which table causes it."
 
       - alert: PegasusCompactionsBehind
-        expr: sum by (instance, table) (pegasus_table_store_pending_compaction_bytes) > 64 * 2 ^ 30
+        expr: sum by (cluster, namespace, instance, table) (pegasus_table_store_pending_compaction_bytes) > 64 * 2 ^ 30
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -347,7 +365,7 @@ groups:
           description: "Writes to it wait, and fail with ERR_BUSY when too many do. The disk is too slow, or store.compaction_rate_limit is too low."
 
       - alert: PegasusDuplicationLags
-        expr: max by (table) (last_over_time(pegasus_table_duplication_lag_seconds[2m])) > 60 # unknown for seconds after a restart
+        expr: max by (cluster, namespace, table) (last_over_time(pegasus_table_duplication_lag_seconds[2m])) > 60 # unknown for seconds after a restart
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -355,7 +373,7 @@ groups:
           description: "`query_dup {{ $labels.table }} -d` of the shell says why: look for a cluster that is out of reach, full or overloaded. When the shard log has no room left to wait, all records of the table are sent again."
 
       - alert: PegasusArchiveLags
-        expr: max by (table) (last_over_time(pegasus_table_archive_lag_seconds[2m])) > 180
+        expr: max by (cluster, namespace, table) (last_over_time(pegasus_table_archive_lag_seconds[2m])) > 180
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -363,7 +381,7 @@ groups:
           description: "The table could not be restored as of now. The log of the replica servers says why: look for a provider that is out of reach, full or refuses the login. When the shard log has no room left to wait, the archive gets a gap that only a new backup closes."
 
       - alert: PegasusBackupOutdated
-        expr: max by (table) (pegasus_meta_restorable_age_seconds) > max by (table) (pegasus_meta_restorable_age_limit_seconds)
+        expr: max by (cluster, namespace, table) (pegasus_meta_restorable_age_seconds > pegasus_meta_restorable_age_limit_seconds)
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -371,7 +389,7 @@ groups:
           description: "`ls_backup_policy` and `ls_backups` of the shell say why backups fail. If the table is archived (backup.archive), its archive has a gap or no backup to begin with: `backup {{ $labels.table }} PROVIDER` closes it."
 
       - alert: PegasusBackupLacksTable
-        expr: max by (policy) (pegasus_meta_backup_policy_missing_tables) > 0
+        expr: max by (cluster, namespace, policy) (pegasus_meta_backup_policy_missing_tables) > 0
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -594,3 +594,79 @@ tests:
             exp_annotations:
               summary: "5 requests per second to noisy are shed"
               description: "They expired in a queue, or found it full. The panel Time used by table shows which table causes it."
+
+  # Redis and transaction reads are reads: 190 ms is slow for them, and 500 ms is not also a slow write.
+  - interval: 1m
+    input_series:
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="redis_read",le="0.1"}', values: '0x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="redis_read",le="0.19"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="redis_read",le="+Inf"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="transaction_read",le="0.5"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="transaction_read",le="+Inf"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="redis_write",le="0.5"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="redis_write",le="+Inf"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="transaction",le="0.5"}', values: '0+100x30'}
+      - {series: 'pegasus_table_request_duration_seconds_bucket{table="t",op="transaction",le="+Inf"}', values: '0+100x30'}
+    promql_expr_test:
+      - expr: count by (alertname, op) (ALERTS{alertstate="firing", table="t"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PegasusReadsSlow", op="redis_read"}', value: 1}
+          - {labels: '{alertname="PegasusReadsSlow", op="transaction_read"}', value: 1}
+          - {labels: '{alertname="PegasusWritesSlow", op="redis_write"}', value: 1}
+          - {labels: '{alertname="PegasusWritesSlow", op="transaction"}', value: 1}
+
+  # Clusters with the same names of tables and servers. The sound one hides no fault of the others.
+  - interval: 1m
+    input_series:
+      - {series: 'pegasus_meta_restorable_age_seconds{cluster="a",table="t"}', values: '36000x30'}
+      - {series: 'pegasus_meta_restorable_age_limit_seconds{cluster="a",table="t"}', values: '600x30'}
+      - {series: 'pegasus_meta_restorable_age_seconds{cluster="sound",table="t"}', values: '3600x30'}
+      - {series: 'pegasus_meta_restorable_age_limit_seconds{cluster="sound",table="t"}', values: '90000x30'}
+      - {series: 'pegasus_meta_probes_total{namespace="b",table="t",result="failed"}', values: '0+1x30'}
+      - {series: 'pegasus_meta_probes_total{cluster="sound",table="t",result="answered"}', values: '0+1000x30'}
+      - {series: 'pegasus_meta_leading{cluster="sound",instance="m1"}', values: '1x30'}
+      - {series: 'pegasus_meta_cluster{cluster="sound",instance="m1",cluster_name="pegasus"}', values: '1x30'}
+      - {series: 'pegasus_meta_raft_leader{cluster="sound",instance="m1",leader="m1"}', values: '1x30'}
+      - {series: 'pegasus_meta_leading{cluster="a",instance="m1"}', values: '0x30'}
+      - {series: 'pegasus_build_info{namespace="b",instance="n1"}', values: '1x30'} # its meta servers were never seen
+    promql_expr_test:
+      - expr: count by (alertname, cluster, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PegasusBackupOutdated", cluster="a"}', value: 1}
+          - {labels: '{alertname="PegasusUnavailable", namespace="b"}', value: 1}
+          - {labels: '{alertname="PegasusNoMetaLeader", cluster="a"}', value: 1}
+          - {labels: '{alertname="PegasusNoMetaLeader", namespace="b"}', value: 1}
+
+  # No server has ever been seen.
+  - interval: 1m
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PegasusNoMetaLeader", alertstate="firing", severity="critical"}', value: 1}
+
+  # A CPU limit stops n1 until minute 20, and n2 is starved of processors. n3 is merely busy.
+  - interval: 1m
+    input_series:
+      - {series: 'pegasus_loop_stall_seconds_total{instance="n1",shard="0",cause="throttled"}', values: '0+12x20 240x10'}
+      - {series: 'pegasus_loop_stall_seconds_total{instance="n1",shard="1",cause="throttled"}', values: '0+9x20 180x10'}
+      - {series: 'pegasus_loop_stall_seconds_total{instance="n2",shard="0",cause="run_queue"}', values: '0+36x20 720x10'}
+      - {series: 'pegasus_loop_stall_seconds_total{instance="n3",shard="0",cause="cpu"}', values: '0+36x30'}
+      - {series: 'pegasus_loop_stall_seconds_total{instance="n3",shard="0",cause="run_queue"}', values: '0+18x30'}
+      - {series: 'pegasus_loop_stall_seconds_total{instance="n3",shard="0",cause="gc"}', values: '0+3x30'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: PegasusLoopStalls}
+      - eval_time: 19m
+        alertname: PegasusLoopStalls
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, cause: throttled}
+            exp_annotations:
+              summary: "an event loop of n1 loses 20% of its time to stalls: throttled"
+              description: "All of its requests wait meanwhile. For throttled, remove the CPU limit. For run_queue, lock or paused, give the server its own processors. For gc, give it more memory. For disk, turn off swap. `slow_log` lists the stalls."
+          - exp_labels: {severity: warning, instance: n2, cause: run_queue}
+            exp_annotations:
+              summary: "an event loop of n2 loses 60% of its time to stalls: run_queue"
+              description: "All of its requests wait meanwhile. For throttled, remove the CPU limit. For run_queue, lock or paused, give the server its own processors. For gc, give it more memory. For disk, turn off swap. `slow_log` lists the stalls."
+      - {eval_time: 25m, alertname: PegasusLoopStalls}

@@ -37,35 +37,6 @@ func TestAlertRules(t *testing.T) {
 	}
 }
 
-// dashboard returns the queries of the panels by title.
-func dashboard(t *testing.T) map[string][]string {
-	t.Helper()
-	var d struct {
-		Panels []struct {
-			Title   string
-			Type    string
-			ID      int
-			Targets []struct{ Expr string }
-		}
-	}
-	if err := json.Unmarshal([]byte(read(t, "../grafana/pegasus.json")), &d); err != nil {
-		t.Fatal(err)
-	}
-	queries := map[string][]string{}
-	for _, p := range d.Panels {
-		if p.Type == "row" {
-			continue
-		}
-		if len(p.Targets) == 0 || queries[p.Title] != nil {
-			t.Errorf("panel %q has no query, or a title that another one has", p.Title)
-		}
-		for _, target := range p.Targets {
-			queries[p.Title] = append(queries[p.Title], target.Expr)
-		}
-	}
-	return queries
-}
-
 // server is a running Prometheus.
 type server struct {
 	t   *testing.T
@@ -183,7 +154,7 @@ func duplicate(t *testing.T, c *testcluster.Cluster) {
 	}
 }
 
-var variables = strings.NewReplacer("$__rate_interval", "5s", "$table", ".*", "$instance", ".*")
+var variables = strings.NewReplacer("$__rate_interval", "5s", "$table", ".*", "$instance", ".*", "$cluster", ".*", "$namespace", ".*")
 
 // TestScrape: a real Prometheus watches a real cluster. What the daemons say passes Prometheus' linter, every panel of the
 // dashboard has something to show, every metric in an alert exists, and a healthy cluster raises no alert.
@@ -251,15 +222,6 @@ func TestScrape(t *testing.T) {
 		body, _ := get(p.url + "/api/v1/alerts")
 		t.Errorf("%d alerts, %v: %s", n, err, body)
 	}
-}
-
-// expressions are the queries of the alerts.
-func expressions(t *testing.T) (list []string) {
-	t.Helper()
-	for _, m := range regexp.MustCompile(`(?m)^ {8}expr: (?:\|\n((?: {10}.*\n)+)|(.+)$)`).FindAllStringSubmatch(read(t, "alerts.yml"), -1) {
-		list = append(list, m[1]+m[2])
-	}
-	return list
 }
 
 // load sets and gets until stop is called.

@@ -23,13 +23,20 @@ func CheckGenerated(t testing.TB, path, want string) {
 		t.Fatal(err)
 	}
 	head, rest, begun := strings.Cut(string(text), begin)
-	have, tail, ended := strings.Cut(rest, end)
-	switch {
-	case !begun || !ended:
+	_, tail, ended := strings.Cut(rest, end)
+	if !begun || !ended {
 		t.Fatalf("%s lacks the lines %q and %q", path, begin, end)
+	}
+	CheckFile(t, path, string(text), head+begin+want+end+tail)
+}
+
+// CheckFile fails if the text that a file has is not the wanted one, or with -update-docs writes it.
+func CheckFile(t testing.TB, path, have, want string) {
+	t.Helper()
+	switch {
 	case have == want:
 	case *update:
-		if err := os.WriteFile(testenv.Root(path), []byte(head+begin+want+end+tail), 0o644); err != nil {
+		if err := os.WriteFile(testenv.Root(path), []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
