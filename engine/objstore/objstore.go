@@ -34,7 +34,7 @@ type Store interface {
 }
 
 // The errors that callers distinguish; a Store wraps them where they apply. Any other error may be
-// transient, and is worth a later retry.
+// transient, and is worth a later retry unless IsRefusal reports it.
 var (
 	ErrNotFound = errors.New("not found")
 	ErrDenied   = errors.New("access denied")

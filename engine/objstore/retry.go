@@ -26,10 +26,21 @@ type permanentError struct{ error }
 
 func (f permanentError) Unwrap() error { return f.error }
 
+// retryLaterError marks errors that a repeated request would not fix, but a later call may.
+type retryLaterError struct{ error }
+
+func (f retryLaterError) Unwrap() error { return f.error }
+
+// IsRefusal reports whether the provider has rejected a call for a reason that waiting does not
+// change, such as a missing permission, a retention rule, a missing bucket or an invalid request.
+func IsRefusal(err error) bool {
+	return (errors.As(err, new(permanentError)) || errors.Is(err, ErrDenied)) && !errors.As(err, new(retryLaterError))
+}
+
 func isPermanent(err error) bool {
 	var mark permanentError
 	var certificate *tls.CertificateVerificationError
-	return errors.As(err, &mark) || errors.As(err, &certificate) ||
+	return errors.As(err, &mark) || errors.As(err, new(retryLaterError)) || errors.As(err, &certificate) ||
 		errors.Is(err, ErrNotFound) || errors.Is(err, ErrDenied) || errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt)
 }
 

@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -68,33 +69,56 @@ func (b *bucket) Write(ctx context.Context, name string, from io.ReadSeeker, siz
 	if _, err := from.Seek(0, io.SeekStart); err != nil {
 		return Info{}, err
 	}
-	sum := md5.New()
-	n, err := io.Copy(sum, &contextReader{ctx, io.LimitReader(from, size+1)})
-	if err == nil && n != size {
-		err = errSourceSize(size)
-	}
+	sum, partSums, err := checksums(&contextReader{ctx, io.LimitReader(from, size+1)}, size)
 	if err != nil {
 		return Info{}, err
 	}
-	info := Info{Name: path.Base(name), Size: size, MD5: hex.EncodeToString(sum.Sum(nil))}
+	info := Info{Name: path.Base(name), Size: size, MD5: hex.EncodeToString(sum)}
 	opts := minio.PutObjectOptions{
 		ContentType:          "application/octet-stream",
 		UserMetadata:         map[string]string{sumKey: info.MD5},
 		ServerSideEncryption: b.sse,
 	}
 	if size > onePart {
-		return info, b.writeParts(ctx, name, from, info, opts)
+		return info, b.writeParts(ctx, name, from, info, partSums, opts)
 	}
 	return info, b.retry(ctx, func() error {
 		body := &section{source: from, size: size, sending: b.traffic, ctx: ctx}
 		defer body.revoke()
 		opts.DisableContentSha256 = b.clock.skewed()
-		_, err := b.client.PutObject(ctx, b.name, b.key(name), body, size, base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", opts)
+		_, err := b.client.PutObject(ctx, b.name, b.key(name), body, size, partSums[0], "", opts)
 		return b.fault(err)
 	})
 }
 
-func (b *bucket) writeParts(ctx context.Context, name string, from io.ReadSeeker, info Info, opts minio.PutObjectOptions) error {
+// partSize returns the size of all parts of a file but the last.
+func partSize(size int64) int64 { return max(onePart, (size+maxParts-1)/maxParts) }
+
+// checksums returns the MD5 of a file and the Content-MD5 of each part, without which a bucket with
+// Object Lock refuses an upload. An empty file has one part.
+func checksums(from io.Reader, size int64) (sum []byte, partSums []string, err error) {
+	whole, read := md5.New(), int64(0)
+	for at := int64(0); at == 0 || at < size; at += partSize(size) {
+		part, to := whole, io.Writer(whole) // the first part is a prefix, so one hash serves both
+		if at > 0 {
+			part = md5.New()
+			to = io.MultiWriter(whole, part)
+		}
+		n, err := io.Copy(to, io.LimitReader(from, partSize(size)))
+		if err != nil {
+			return nil, nil, err
+		}
+		read += n
+		partSums = append(partSums, base64.StdEncoding.EncodeToString(part.Sum(nil)))
+	}
+	excess, err := io.Copy(io.Discard, from)
+	if err == nil && read+excess != size {
+		err = errSourceSize(size)
+	}
+	return whole.Sum(nil), partSums, err
+}
+
+func (b *bucket) writeParts(ctx context.Context, name string, from io.ReadSeeker, info Info, partSums []string, opts minio.PutObjectOptions) error {
 	var upload string
 	if err := b.retry(ctx, func() (err error) {
 		upload, err = b.client.NewMultipartUpload(ctx, b.name, b.key(name), opts)
@@ -102,7 +126,7 @@ func (b *bucket) writeParts(ctx context.Context, name string, from io.ReadSeeker
 	}); err != nil {
 		return err
 	}
-	err := b.sendParts(ctx, name, from, info, upload)
+	err := b.sendParts(ctx, name, from, info, partSums, upload)
 	if err != nil { // uploaded parts are billed until they are removed
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
@@ -111,15 +135,15 @@ func (b *bucket) writeParts(ctx context.Context, name string, from io.ReadSeeker
 	return err
 }
 
-func (b *bucket) sendParts(ctx context.Context, name string, from io.ReadSeeker, info Info, upload string) error {
-	part := max(onePart, (info.Size+maxParts-1)/maxParts)
+func (b *bucket) sendParts(ctx context.Context, name string, from io.ReadSeeker, info Info, partSums []string, upload string) error {
+	part := partSize(info.Size)
 	var sent []minio.CompletePart
 	for at := int64(0); at < info.Size; at += part {
 		number, size := len(sent)+1, min(part, info.Size-at)
 		if err := b.retry(ctx, func() error {
 			body := &section{source: from, start: at, size: size, sending: b.traffic, ctx: ctx}
 			defer body.revoke()
-			opts := minio.PutObjectPartOptions{SSE: b.toRead(), DisableContentSha256: b.clock.skewed()}
+			opts := minio.PutObjectPartOptions{Md5Base64: partSums[number-1], SSE: b.toRead(), DisableContentSha256: b.clock.skewed()}
 			done, err := b.client.PutObjectPart(ctx, b.name, b.key(name), upload, number, body, size, opts)
 			if err == nil {
 				sent = append(sent, minio.CompletePart{PartNumber: number, ETag: done.ETag})
@@ -226,6 +250,13 @@ func (b *bucket) Stat(ctx context.Context, name string) (info Info, err error) {
 		info = infoOf(name, have)
 		return b.fault(err)
 	})
+	if errors.Is(err, ErrDenied) {
+		// A HEAD response has no body, so only a GET tells the reason, which may be a transient one.
+		o := &object{b: b, ctx: ctx, name: name}
+		if err = o.open(); err == nil {
+			return o.info, o.Close()
+		}
+	}
 	if errors.Is(err, ErrNotFound) {
 		// A missing bucket looks like a missing object until it is listed.
 		if _, err = b.list(ctx, name, 1); err == nil {
@@ -275,8 +306,8 @@ func (b *bucket) list(ctx context.Context, folder string, limit int) ([]Info, er
 
 func (b *bucket) Remove(ctx context.Context, name string) error {
 	return b.retry(ctx, func() error {
-		if err := b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{}); err != nil {
-			return b.fault(err)
+		if err := b.removeObject(ctx, name); err != nil && !errors.Is(err, ErrNotFound) {
+			return err
 		}
 		var listErr error
 		found := func(yield func(minio.ObjectInfo) bool) {
@@ -301,10 +332,23 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 			return b.fault(err)
 		}
 		for r := range results {
-			if r.Err != nil && err == nil {
-				err = r.Err
-			}
+			err = cmp.Or(err, keyError(r.Err))
 		}
 		return b.fault(errors.Join(ctx.Err(), listErr, err))
 	})
+}
+
+// removeObject deletes one object. It names no version, so a versioned bucket adds a delete marker,
+// which Object Lock allows.
+func (b *bucket) removeObject(ctx context.Context, name string) error {
+	err := b.fault(b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{}))
+	if !IsRefusal(err) {
+		return err
+	}
+	// A policy against deletes also refuses those of missing objects.
+	_, statErr := b.client.StatObject(ctx, b.name, b.key(name), minio.StatObjectOptions{ServerSideEncryption: b.toRead()})
+	if statErr = b.fault(statErr); statErr != nil && !IsRefusal(statErr) {
+		return statErr
+	}
+	return err
 }

@@ -40,6 +40,7 @@ func TestS3(t *testing.T) {
 	})
 	t.Run("faults", func(t *testing.T) { faultsOfS3(t, server) })
 	t.Run("refusals", func(t *testing.T) { refusalsOfS3(t, server) })
+	t.Run("object lock", func(t *testing.T) { objectLockOfS3(t, server) })
 	t.Run("dates", func(t *testing.T) { datesOfS3(t, server) })
 	t.Run("encryption", func(t *testing.T) { encryptionOfS3(t, server) })
 	t.Run("more files than a page lists", func(t *testing.T) { manyOnS3(t, server) })
@@ -183,6 +184,45 @@ func refusalsOfS3(t *testing.T, server *seaweed.Server) {
 		if _, err := s.Stat(t.Context(), "f"); err == nil || errors.Is(err, ErrNotFound) {
 			t.Errorf("%s, stat: %v", c.name, err)
 		}
+	}
+}
+
+func objectLockOfS3(t *testing.T, server *seaweed.Server) {
+	proxy := startProxy(t, server.Endpoint, false)
+	proxy.do(func(r *http.Request) fault {
+		if (puts(r) || r.URL.Query().Has("delete")) && r.Header.Get("Content-Md5") == "" {
+			return fault{status: http.StatusBadRequest} // as Amazon does; SeaweedFS only checks a given one
+		}
+		return fault{}
+	})
+	settings := unhurried(server, proxy.URL)
+	settings.S3.Bucket = server.LockedBucket(t)
+	s := openWith(t, settings)
+	for _, size := range []int{0, 1000, 2*onePart + 1000} { // each replaces the one before
+		content := noise(9, size)
+		put(t, s, "a/b/f", content)
+		if got, info, err := get(t.Context(), s, "a/b/f"); err != nil || !bytes.Equal(got, content) || info.MD5 != sumOf(content) {
+			t.Errorf("%d bytes came back as %d, %+v, %v", size, len(got), info, err)
+		}
+	}
+	if err := s.Remove(t.Context(), "a"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Stat(t.Context(), "a/b/f"); !errors.Is(err, ErrNotFound) {
+		t.Errorf("the removed file: %v", err)
+	}
+	// Unlike Amazon, SeaweedFS goes on listing folders that have only delete markers.
+	if list, err := s.List(t.Context(), "a/b"); !errors.Is(err, ErrNotFound) {
+		t.Errorf("the removed folder has %v, %v", list, err)
+	}
+	retained := 0
+	for o := range server.Client.ListObjectsIter(t.Context(), settings.S3.Bucket, minio.ListObjectsOptions{WithVersions: true, Recursive: true}) {
+		if o.Key == "clusters/a/b/f" && !o.IsDeleteMarker {
+			retained++
+		}
+	}
+	if retained != 3 {
+		t.Errorf("%d versions are retained, want 3", retained)
 	}
 }
 

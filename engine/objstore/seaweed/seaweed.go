@@ -120,6 +120,24 @@ func (s *Server) run(t testing.TB, program string, args []string) {
 	})
 }
 
+// LockedBucket creates a bucket with Object Lock that retains every version for a day, and returns
+// its name.
+func (s *Server) LockedBucket(t testing.TB) string {
+	t.Helper()
+	const name = "locked"
+	err := s.Client.MakeBucket(t.Context(), name, minio.MakeBucketOptions{ObjectLocking: true})
+	if err == nil {
+		err = s.Client.SetObjectLockConfig(t.Context(), name, new(minio.Compliance), new(uint(1)), new(minio.Days))
+	}
+	if err == nil { // the first write takes seconds, because it allocates the bucket's volumes
+		_, err = s.Client.PutObject(t.Context(), name, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{SendContentMd5: true})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
 func (s *Server) log() string { return filepath.Join(s.folder, "log") }
 
 func (s *Server) makeBucket(t testing.TB) {
