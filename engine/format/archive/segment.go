@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"pegasus/engine/format/backup"
 	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/varint"
@@ -112,8 +112,7 @@ func (b *Builder) Write(ctx context.Context, s objstore.Store, p Partition, c Ch
 	le.PutUint64(b.file[20:], uint64(b.First))
 	le.PutUint64(b.file[28:], uint64(b.Last))
 	le.PutUint32(b.file[36:], crc32.Checksum(b.file[:36], castagnoli))
-	_, err := s.Write(ctx, p.file(c, b.Span), bytes.NewReader(b.file), int64(len(b.file)))
-	return b.Span, err
+	return b.Span, backup.Put(ctx, s, p.file(c, b.Span), b.file)
 }
 
 // RemoveSegment removes an empty segment that a later one has superseded.

@@ -19,6 +19,9 @@
 // incremental backups: those are this system's alone, as are the UUIDs, app_envs and meta_state.
 // Servers before 2.2 put the name of the policy before the backup id; such trees are read too.
 //
+// If a provider refuses to replace the files of an earlier cut, a server uploads to
+// chkpt_<host>_<port>_<cut> instead. Readers take the name from current_checkpoint.
+//
 // In an incremental backup backup_metadata has "pool":1, and the SST files that it lists are in the
 // pool, named by their content. So a file is stored once, however many backups need it and under
 // whatever name, and is never rewritten.

@@ -86,6 +86,10 @@ func Find(ctx context.Context, s objstore.Store, at Place) (*Backup, error) {
 	if b.Info == nil && len(b.Tables) == 0 {
 		return nil, fmt.Errorf("backup %s: %w", at.Dir(), objstore.ErrNotFound)
 	}
+	if b.Info != nil && len(b.Info.Apps) > 0 {
+		// The folder of a table that was left out stays if the provider refuses deletes.
+		b.Tables = slices.DeleteFunc(b.Tables, func(t Table) bool { return b.Info.Apps[t.ID] == "" })
+	}
 	b.addNestedTables()
 	return b, nil
 }

@@ -212,8 +212,23 @@ func ReadJSON(ctx context.Context, s objstore.Store, name string, into any) erro
 	return nil
 }
 
+// Put writes a file. It may be repeated with the same content even at a provider that refuses to
+// overwrite files.
+func Put(ctx context.Context, s objstore.Store, name string, content []byte) error {
+	size := int64(len(content))
+	_, err := s.Write(ctx, name, bytes.NewReader(content), size)
+	if !objstore.IsRefusal(err) {
+		return err
+	}
+	readErr := File{Size: size}.read(ctx, s, name, &comparison{with: bytes.NewReader(content), size: size})
+	if errors.Is(readErr, objstore.ErrNotFound) || errors.Is(readErr, objstore.ErrCorrupt) || objstore.IsRefusal(readErr) {
+		return err
+	}
+	return readErr
+}
+
 func writeFile(ctx context.Context, s objstore.Store, name string, text []byte) error {
-	if _, err := s.Write(ctx, name, bytes.NewReader(text), int64(len(text))); err != nil {
+	if err := Put(ctx, s, name, text); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
 	return nil

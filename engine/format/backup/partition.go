@@ -41,7 +41,7 @@ type Checkpoint struct {
 type Partition struct {
 	Table
 	Index  int32
-	Folder string // chkpt_<host>_<port>
+	Folder string // chkpt_<host>_<port>, with a suffix if the provider refused an upload to that one
 	Checkpoint
 }
 
