@@ -349,7 +349,8 @@ func (c *Controller) Completed(now control.Now, do *CompleteBackup, e control.Ta
 	}
 }
 
-// damaged reports whether an error concerns the provider's content, as opposed to a transient one.
+// damaged reports whether an error concerns the provider's content or is its refusal
+// (ErrInvalidParameters), as opposed to a transient one.
 func damaged(err proto.ErrCode) bool {
 	switch err {
 	case proto.ErrObjectNotFound, proto.ErrCorruption, proto.ErrWrongChecksum, proto.ErrInvalidParameters:

@@ -159,7 +159,7 @@ func (e *Worker) complete(d *backupctl.CompleteBackup) (r core.TaskDone, err err
 		size, err := e.measure(store, t)
 		switch {
 		case (errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrCorrupt)) && slices.Contains(d.Gone, t.ID):
-			if err := store.Remove(e.Ctx, t.Dir()); err != nil {
+			if err := store.Remove(e.Ctx, t.Dir()); err != nil && !objstore.IsRefusal(err) {
 				return r, err
 			}
 			r.LeftOut = append(r.LeftOut, t.ID)
@@ -515,7 +515,7 @@ func FaultOf(err error) proto.ErrCode {
 		return proto.ErrObjectNotFound
 	case errors.Is(err, objstore.ErrCorrupt):
 		return proto.ErrCorruption
-	case errors.Is(err, objstore.ErrUnknown), errors.Is(err, clusterversion.ErrProgramTooOld):
+	case errors.Is(err, objstore.ErrUnknown), errors.Is(err, clusterversion.ErrProgramTooOld), objstore.IsRefusal(err):
 		return proto.ErrInvalidParameters
 	case errors.Is(err, context.DeadlineExceeded):
 		return proto.ErrTimeout

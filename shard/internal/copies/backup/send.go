@@ -171,7 +171,7 @@ func (b *partitionBackup) run(ctx context.Context) {
 		case err == nil:
 			logger.Info("partition backed up", zap.Int64("bytes", b.done.Load()))
 			return true
-		case errors.Is(err, errPermanent):
+		case errors.Is(err, errPermanent), objstore.IsRefusal(err):
 			logger.Warn("backup of a partition failed", zap.Error(err))
 			b.setStep(proto.BackupFailed, func(s *proto.BackupState) { s.Err, s.Reason = CodeOf(err), err.Error() })
 			return true
@@ -318,7 +318,7 @@ func CodeOf(err error) proto.ErrCode {
 	switch {
 	case errors.Is(err, errDisabled):
 		return proto.ErrOperationDisabled
-	case errors.Is(err, errProvider), errors.Is(err, errUnfinalized):
+	case errors.Is(err, errProvider), errors.Is(err, errUnfinalized), objstore.IsRefusal(err):
 		return proto.ErrInvalidParameters
 	case errors.Is(err, ErrNotPrimary):
 		return proto.ErrInvalidState

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -66,8 +67,24 @@ func (b *partitionBackup) verifiedFiles(ctx context.Context, store objstore.Stor
 	return sound, nil
 }
 
-// upload sends the files that the provider lacks, reads them all back, and ends with finish.
+// upload is uploadFiles. After a refusal it starts again, once, in a folder of its own, because the
+// provider may refuse only to delete or overwrite the files of an earlier cut.
 func (b *partitionBackup) upload(ctx context.Context, store objstore.Store, finish func(*format.Partition, context.Context, objstore.Store) error) error {
+	err := b.uploadFiles(ctx, store, finish)
+	own := fmt.Sprintf("%s_%d", format.FolderOf(b.server.o.Host, b.server.o.Port), cmp.Or(b.part.Cut, b.part.Time))
+	if !objstore.IsRefusal(err) || b.part.Folder == own {
+		return err
+	}
+	b.part.Folder = own
+	for i := range b.part.Files {
+		b.part.Files[i].MD5 = ""
+	}
+	b.done.Store(0)
+	return b.uploadFiles(ctx, store, finish)
+}
+
+// uploadFiles sends the files that the provider lacks, reads them all back, and ends with finish.
+func (b *partitionBackup) uploadFiles(ctx context.Context, store objstore.Store, finish func(*format.Partition, context.Context, objstore.Store) error) error {
 	sound, err := b.verifiedFiles(ctx, store)
 	if err == nil {
 		err = b.part.Begin(ctx, store)
@@ -118,6 +135,11 @@ func (b *partitionBackup) file(ctx context.Context, store objstore.Store, f form
 	there, err := b.alreadyUploaded(ctx, store, from, &f)
 	if err == nil && !there {
 		err = b.write(ctx, store, from, &f)
+	}
+	if objstore.IsRefusal(err) { // perhaps of an overwrite, by a request that was repeated after a lost response
+		if arrived, statErr := b.alreadyUploaded(ctx, store, from, &f); arrived || statErr != nil {
+			err = statErr
+		}
 	}
 	if err != nil {
 		return "", err

@@ -70,7 +70,7 @@ func (m *member) run(ctx context.Context) {
 		case err == nil:
 			m.setStep(step, nil)
 			return true
-		case isPermanent(err):
+		case isPermanent(err), objstore.IsRefusal(err) && !m.isWriting(): // or the table would stay partly loaded
 			logger.Warn("bulk load of a partition failed", zap.Error(err))
 			m.setStep(proto.LoadFailed, err)
 			return true
