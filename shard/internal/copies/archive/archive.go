@@ -84,6 +84,8 @@ type state struct {
 	chain format.Chain // zero: not looked up
 	last  format.Span  // the newest segment; Last and Until say how far it goes
 	quiet format.Span  // an empty segment that the next one replaces; zero if there is none
+	// keepsQuiet is set once the provider has refused to remove such a segment.
+	keepsQuiet bool
 
 	afterGap bool // the chain may lack mutations that follow a backup which ran when it began
 }

@@ -47,6 +47,8 @@ type partitionRound struct {
 	revise  bool            // the periods may have to change
 	periods []format.Period // after a lookup or a revision
 
+	removalRefused bool // by removeQuiet
+
 	mu      sync.Mutex
 	written []format.Span
 	err     error
@@ -131,11 +133,21 @@ func (r *Round) Run(ctx context.Context) {
 	r.writing.Wait()
 	for _, w := range of {
 		// While timestamps stand still, the new segment may have the name of the old one.
-		if w.from.quiet != (format.Span{}) && w.err == nil && !slices.Contains(w.written, w.from.quiet) {
-			r.do(func() { w.fail(w.at.RemoveSegment(w.ctx, w.store, w.from.chain, w.from.quiet)) })
+		if w.from.quiet != (format.Span{}) && w.err == nil && !w.from.keepsQuiet && !slices.Contains(w.written, w.from.quiet) {
+			r.do(w.removeQuiet)
 		}
 	}
 	r.writing.Wait()
+}
+
+// removeQuiet removes the superseded empty segment. That only saves space, so a refusal does not
+// stall the archive.
+func (w *partitionRound) removeQuiet() {
+	err := w.at.RemoveSegment(w.ctx, w.store, w.from.chain, w.from.quiet)
+	w.removalRefused = objstore.IsRefusal(err)
+	if !w.removalRefused {
+		w.fail(err)
+	}
 }
 
 // lookUp finds the end of the partition's archive.
@@ -352,6 +364,7 @@ func (r *Round) End(log Log, archived func(proto.GPID, proto.Decree)) (more bool
 func (w *partitionRound) end(log Log) {
 	p := &w.part
 	p.trouble = ""
+	p.keepsQuiet = p.keepsQuiet || w.removalRefused
 	switch {
 	case errors.Is(w.err, errGap):
 		p.mark = format.Chain{} // the mutations after the mark are lost
