@@ -189,7 +189,7 @@ var backupSteps = map[string]proto.BackupStep{
 
 var errNames = map[string]proto.ErrCode{
 	"": proto.ErrOK, "missing": proto.ErrObjectNotFound, "damaged": proto.ErrCorruption, "full": proto.ErrFSInternal,
-	"skipped": proto.ErrIgnoreBadData,
+	"skipped": proto.ErrIgnoreBadData, "refused": proto.ErrInvalidParameters,
 }
 
 func showErrand(do any) string {

@@ -19,24 +19,23 @@ type Controller struct {
 
 	runs map[int64]*backupRun // by job
 	ids  sequence
-	// removing is the task that deletes a backup, or 0. removeAt is when the next may start, and
-	// removeTrouble why the last one failed.
-	removing      uint64
-	removeAt      int64
-	removeTrouble string
-	troubles      map[string]policyFailure // by policy: why its backup could not start
-	claims        archiveClaims
-	restores      map[proto.GPID]restoring
-	archives      map[proto.GPID]proto.ArchiveState // the latest report of each primary
-	coverage      map[int32]*coverage               // by archived table
-	coveragePace  control.Pace
+	// removing is the task that deletes a backup, or 0. removeAt is when the next may start.
+	removing       uint64
+	removeAt       int64
+	failedRemovals map[int64]retryState  // by backup
+	troubles       map[string]retryState // by policy: why its backup could not start
+	claims         archiveClaims
+	restores       map[proto.GPID]restoring
+	archives       map[proto.GPID]proto.ArchiveState // the latest report of each primary
+	coverage       map[int32]*coverage               // by archived table
+	coveragePace   control.Pace
 }
 
 // New returns a controller. It continues the backup IDs of previous, which may be nil.
 func New(l control.Leader, opt *Options, minReplicas, maxReplicas int32, settle time.Duration, previous *Controller) *Controller {
 	c := &Controller{
 		Leader: l, Sweeper: control.NewSweeper(l), opt: opt, minReplicas: minReplicas, maxReplicas: maxReplicas, settle: settle,
-		runs: map[int64]*backupRun{}, troubles: map[string]policyFailure{},
+		runs: map[int64]*backupRun{}, troubles: map[string]retryState{}, failedRemovals: map[int64]retryState{},
 		restores: map[proto.GPID]restoring{}, archives: map[proto.GPID]proto.ArchiveState{},
 	}
 	if previous != nil {

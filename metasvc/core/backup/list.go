@@ -28,7 +28,7 @@ func (c *Controller) ViewBackup(b *state.Backup) proto.BackupView {
 	case state.BackupComplete:
 		v.Sent = b.Bytes
 	case state.BackupRemoving:
-		v.Reason = c.removeTrouble
+		v.Reason = c.failedRemovals[b.ID].why
 	}
 	if run := c.backupRunOf(b.ID); run != nil && b.Status == state.BackupRunning {
 		v.Bytes += run.total
@@ -52,6 +52,7 @@ func (c *Controller) RemoveBackup(_ control.Now, r *RemoveRequest) (state.Body, 
 	case b.Status == state.BackupRunning:
 		return control.Refuse(proto.ErrInvalidState, "the backup is still running; cancel its job first")
 	default:
+		delete(c.failedRemovals, r.ID) // a repeated request retries at once
 		return &state.ForgetBackups{Removing: []int64{r.ID}}, state.Result{}
 	}
 }
@@ -64,17 +65,21 @@ const (
 	settledAfter = 10 * time.Second
 )
 
+// refusedRemoveAgain is the pause after a provider has refused to delete a backup. Retention
+// periods last days.
+const refusedRemoveAgain = time.Hour
+
 // mayRemove reports whether backup files may be being deleted, possibly by the previous leader.
 func (c *Controller) mayRemove(now control.Now) bool {
 	if c.removing != 0 {
 		return true
 	}
-	return now.Mono-c.LeadingSince() < int64(settledAfter) && c.nextToRemove() != nil
+	return now.Mono-c.LeadingSince() < int64(settledAfter) && c.nextToRemove(now) != nil
 }
 
-func (c *Controller) nextToRemove() *state.Backup {
+func (c *Controller) nextToRemove(now control.Now) *state.Backup {
 	for _, b := range c.State().Backups() {
-		if b.Status == state.BackupRemoving {
+		if b.Status == state.BackupRemoving && now.Mono >= c.failedRemovals[b.ID].again {
 			return b
 		}
 	}
@@ -97,7 +102,7 @@ func (c *Controller) incrementalRuns() bool {
 
 // removeBackups deletes the backups that are marked for removal, one at a time.
 func (c *Controller) removeBackups(now control.Now, out *control.Effects) {
-	b := c.nextToRemove()
+	b := c.nextToRemove(now)
 	if b == nil || c.removing != 0 || now.Mono < c.removeAt || now.Mono-c.LeadingSince() < int64(settledAfter) || c.incrementalRuns() {
 		return
 	}
@@ -106,11 +111,16 @@ func (c *Controller) removeBackups(now control.Now, out *control.Effects) {
 
 func (c *Controller) Removed(now control.Now, do *RemoveBackup, e control.TaskResult, out *control.Effects) {
 	c.removing = 0
-	if e.Err != proto.ErrOK {
+	c.removeAt = now.Mono + int64(time.Second) // by then a deleted backup is off the list
+	id := do.Backup.ID
+	switch e.Err {
+	case proto.ErrOK:
+		delete(c.failedRemovals, id)
+		c.Propose(&state.ForgetBackups{Gone: []int64{id}}, out)
+	case proto.ErrInvalidParameters: // refused; other backups may be deletable
+		c.failedRemovals[id] = retryState{e.Hint, now.Mono + int64(refusedRemoveAgain)}
+	default:
+		c.failedRemovals[id] = retryState{why: e.Hint}
 		c.removeAt = now.Mono + int64(removeAgain)
-		c.removeTrouble = e.Hint
-		return
 	}
-	c.removeAt, c.removeTrouble = now.Mono+int64(time.Second), "" // by then it is off the list
-	c.Propose(&state.ForgetBackups{Gone: []int64{do.Backup.ID}}, out)
 }

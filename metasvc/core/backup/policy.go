@@ -260,8 +260,8 @@ func (c *Controller) RemovePolicy(_ control.Now, r *RemovePolicyRequest) (state.
 	return &state.SetPolicy{Policy: state.Policy{Name: r.Name}, Remove: true}, state.Result{}
 }
 
-// policyFailure records why a backup could not start, and when to retry.
-type policyFailure struct {
+// retryState records why a backup could not start or be deleted, and when to retry.
+type retryState struct {
 	why   string
 	again int64
 }
@@ -272,7 +272,7 @@ const (
 )
 
 func (c *Controller) policyFailed(now control.Now, name, why string) {
-	c.troubles[name] = policyFailure{why, now.Mono + int64(troubleAgain)}
+	c.troubles[name] = retryState{why, now.Mono + int64(troubleAgain)}
 }
 
 // runPolicies starts the backups that are due and marks expired ones for removal.
@@ -302,7 +302,7 @@ func (c *Controller) runPolicies(now control.Now, out *control.Effects) {
 		case p.Incremental && c.mayRemove(now):
 			continue
 		default:
-			c.troubles[p.Name] = policyFailure{again: now.Mono + int64(beginAgain)} // by then the backup is in the state
+			c.troubles[p.Name] = retryState{again: now.Mono + int64(beginAgain)} // by then the backup is in the state
 			b := state.Backup{Provider: p.Provider, Policy: p.Name, Incremental: p.Incremental, Cluster: p.All, Missing: missing}
 			if d := c.beginBackup(now, b, tables); d.Task != nil {
 				c.StartTask(d.Task, out)
