@@ -85,11 +85,13 @@ func (c *Controller) BalanceMoves(now control.Now, j *state.Job, out *control.Ef
 	st.Left = int64(len(moves))
 	r.planned = make(map[proto.GPID][]control.PlanStep)
 	handOvers, copies, taken := 0, 0, make(map[proto.NodeID]int)
+	seen := make(map[proto.GPID]bool)
 	for _, m := range moves {
 		g, to := proto.GPID{App: pic.cluster.Tables[m.Table].ID, Part: int32(m.Part)}, pic.nodes[m.To]
-		if _, twice := r.planned[g]; twice {
-			continue // it builds on one that is not done yet
+		if seen[g] {
+			continue // it builds on an earlier move, which is under way or postponed
 		}
+		seen[g] = true
 		switch {
 		case c.Member(to) == nil:
 			continue

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -317,10 +318,10 @@ func TestDrainAndRestartKeepADecommission(t *testing.T) {
 // Stop hooks drain all servers at once when a whole cluster stops.
 func TestServersThatStopTogetherReturnToService(t *testing.T) {
 	withNamedTables(t, simcluster.Options{}, func(s namedTables) {
-		for _, server := range s.Replicas {
+		for _, server := range s.Replicas[:2] {
 			s.shell("drain", server.Address(), "--no-wait", "--yes")
 		}
-		last := s.Replicas[len(s.Replicas)-1]
+		last := s.Replicas[2]
 		if out := s.shell("drain", last.Address(), "--stopping", "--yes"); !strings.Contains(out, "no other node is in service") {
 			s.t.Errorf("the last server did not give up its drain:\n%s", out)
 		}
@@ -337,5 +338,30 @@ func TestServersThatStopTogetherReturnToService(t *testing.T) {
 
 		s.shell("drain", last.Address(), "--stopping", "--yes")
 		s.awaitMode(last, "drained, alive true")
+	})
+}
+
+// A balance postpones handovers to servers that have just restarted, and the copies that build on them.
+func TestBalanceAfterARollingRestartAndScalingOut(t *testing.T) {
+	withNamedTables(t, simcluster.Options{ReplicaCount: 5}, func(s namedTables) {
+		for _, added := range s.Replicas[3:] {
+			s.shell("decommission", added.Address(), "--wait", "--yes")
+		}
+		s.create(clientlib.TableSpec{Name: "cart", Partitions: 8, Replicas: 3})
+		for i, server := range s.Replicas {
+			s.shell("drain", server.Address(), "--wait", "--yes")
+			s.restart([]string{"a", "b"}, server)
+			if i == 0 {
+				time.Sleep(15 * time.Second) // the others start later than this one
+			}
+		}
+		for _, added := range s.Replicas[3:] {
+			s.shell("return_node", added.Address())
+		}
+		s.shell("rebalance", "--wait", "--yes")
+		nodes := regexp.MustCompile(`(?m)^\S+:\d+ +(\d+) +\d+ +(\d+)$`).FindAllStringSubmatch(s.shell("app", "cart", "-d"), -1)
+		if len(nodes) != 5 || slices.ContainsFunc(nodes, func(n []string) bool { return n[1] != "1" && n[1] != "2" || n[2] != "4" && n[2] != "5" }) {
+			s.t.Errorf("want 1 or 2 primaries and 4 or 5 replicas on each server:\n%s", s.shell("app", "cart", "-d"))
+		}
 	})
 }
