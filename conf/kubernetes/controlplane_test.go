@@ -47,6 +47,7 @@ func startControlPlane(t *testing.T, dir string) *controlPlane {
 	background(t, dir, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1", "--advertise-address="+router,
 		"--tls-cert-file="+certificate, "--tls-private-key-file="+key, "--service-cluster-ip-range=10.213.0.0/24",
 		"--service-account-issuer=test", "--service-account-key-file="+key, "--service-account-signing-key-file="+key,
+		"--watch-cache=false", // it needs a newer etcd
 		"--token-auth-file="+written(t, c.token+",test,test,system:masters\n"))
 	testenv.Succeeds(t, "the API server is ready", func() error { return c.call(http.MethodGet, "/readyz", nil, nil) })
 	background(t, dir, "kube-controller-manager", "--kubeconfig="+config, "--leader-elect=false", "--secure-port=0",

@@ -48,4 +48,5 @@ if ! podman image exists "$builder" || ! podman image exists "$runtime"; then
 fi
 
 TMPDIR=$store/tmp podman build --network host --pull-never -f conf/Containerfile --build-arg VERSION=1.2.3 -t "$PEGASUS_IMAGE" .
+podman image prune --force --filter until=168h >/dev/null # the layers of earlier builds
 go test -count=1 -v -tags system -timeout "${TEST_TIMEOUT:-40m}" -run "${RUN:-^TestImage}" ./conf/kubernetes

@@ -30,8 +30,7 @@ func TestImageRunsADevelopmentServerWithAReadOnlyRoot(t *testing.T) {
 			t.Errorf("INCR returned %q at start %d", got, count+1)
 		}
 		e.prints(t, "dev", "id -u", "10001")
-		e.prints(t, "dev", "pegasus-replica --version", "1.2.3")
-		e.prints(t, "dev", "pegasus-replica --version", "RocksDB 9.10")
+		e.prints(t, "dev", "pegasus-replica --version | grep -E 'commit [0-9a-f]{40}.*librocksdb 9.10'", "1.2.3")
 		awaitOutput(t, "temp", "podman", "exec", "dev", "pegasus-shell", "ls")
 		must(t, c.stop())
 	}
@@ -78,7 +77,7 @@ type release struct {
 // helm installs or upgrades the release, and waits until its pods are current and ready.
 func (r release) helm(t *testing.T, settings string) {
 	t.Helper()
-	run(t, "helm", "upgrade", "--install", "pegasus", "chart", "-f", r.values, "--set", settings)
+	run(t, "helm", "upgrade", "--install", "--reuse-values", "pegasus", "chart", "-f", r.values, "--set", settings)
 	r.awaitRollout(t)
 }
 
@@ -172,7 +171,6 @@ func TestImageRunsTheChart(t *testing.T) {
 		const pods = `{range .items[*]}{.metadata.uid}{"\n"}{end}`
 		before := run(t, "kubectl", "get", "pods", "-o", "jsonpath="+pods)
 		r.helm(t, "podAnnotations.restarted=once")
-		r.values = written(t, fmt.Sprintf(imageValues+"podAnnotations: {restarted: once}\n", repository, tag))
 		for uid := range strings.Lines(run(t, "kubectl", "get", "pods", "-o", "jsonpath="+pods)) {
 			if strings.Contains(before, uid) {
 				t.Errorf("the pod %s was not replaced", uid)
@@ -183,11 +181,12 @@ func TestImageRunsTheChart(t *testing.T) {
 	})
 	step("scale out and in", func(t *testing.T) {
 		r.helm(t, "replica.count=5")
-		r.shell(t, "rebalance --wait --yes", "done")
+		r.shell(t, "rebalance --wait --yes", "")
+		if spread := r.shell(t, "app "+table+" -d", ""); len(regexp.MustCompile(`(?m)^\S+:34801 +[12] +\d +[45]$`).FindAllString(spread, -1)) != 5 {
+			t.Errorf("the table is not spread evenly:\n%s", spread)
+		}
 		for _, i := range []int{4, 3} {
-			address := fmt.Sprintf("pegasus-replica-%d.pegasus-replica.%s:34801", i, domain)
-			r.shell(t, "app "+table+" -d", address[:len("pegasus-replica-0")])
-			r.shell(t, "decommission --wait --yes "+address, "done")
+			r.shell(t, fmt.Sprintf("decommission --wait --yes pegasus-replica-%d.pegasus-replica.%s:34801", i, domain), "")
 		}
 		r.helm(t, "replica.count=3")
 		r.awaitHealthy(t, 3)

@@ -113,7 +113,7 @@ func (n *node) runPod(ctx context.Context, p *apiPod) error {
 	if hook := spec.Lifecycle.PreStop.Exec.Command; hook != nil {
 		// A hook may fail, as when the meta servers stop too.
 		out, err := n.exec(name, hook...)
-		n.t.Logf("the hook of %s ended after %v with %v: %.100q", name, time.Since(began).Round(time.Second), err != nil, out)
+		n.t.Logf("the hook of %s took %v; succeeded: %v; %.150q", name, time.Since(began).Round(time.Second), err == nil, out)
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() != 1 {
 			n.check(err)
 		}
