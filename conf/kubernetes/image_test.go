@@ -30,7 +30,7 @@ func TestImageRunsADevelopmentServerWithAReadOnlyRoot(t *testing.T) {
 			t.Errorf("INCR returned %q at start %d", got, count+1)
 		}
 		e.prints(t, "dev", "id -u", "10001")
-		e.prints(t, "dev", "pegasus-replica --version | grep -E 'commit [0-9a-f]{40}.*librocksdb 9.10'", "1.2.3")
+		e.prints(t, "dev", "pegasus-replica --version | grep 'static librocksdb'", "1.2.3")
 		awaitOutput(t, "temp", "podman", "exec", "dev", "pegasus-shell", "ls")
 		must(t, c.stop())
 	}
@@ -175,6 +175,9 @@ func TestImageRunsTheChart(t *testing.T) {
 			if strings.Contains(before, uid) {
 				t.Errorf("the pod %s was not replaced", uid)
 			}
+		}
+		if jobs := r.shell(t, "jobs", ""); len(regexp.MustCompile(`drain +\S+ +done`).FindAllString(jobs, -1)) != 3 {
+			t.Errorf("the hooks did not drain all servers:\n%s", jobs)
 		}
 		r.awaitHealthy(t, 3)
 		r.refusesOneMeta(t)

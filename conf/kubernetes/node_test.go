@@ -111,10 +111,11 @@ func (n *node) runPod(ctx context.Context, p *apiPod) error {
 
 	began := time.Now()
 	if hook := spec.Lifecycle.PreStop.Exec.Command; hook != nil {
-		// A hook may fail, as when the meta servers stop too.
+		// The hook may fail, as when the meta servers stop too. From 124 on, the status is that of
+		// timeout, sh or podman.
 		out, err := n.exec(name, hook...)
 		n.t.Logf("the hook of %s took %v; succeeded: %v; %.150q", name, time.Since(began).Round(time.Second), err == nil, out)
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() != 1 {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() >= 124 {
 			n.check(err)
 		}
 	}
