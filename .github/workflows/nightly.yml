@@ -12,7 +12,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-all, test-race, interop, faults, sim SECONDS=900, fuzz, sanitize, upgrade-test, release-test PEGASUS_BIN=bin/package/tree/usr/bin]
+        target: [test-all, test-race, interop, faults, sim SECONDS=900, fuzz, sanitize, upgrade-test]
+        include:
+          - target: release-test PEGASUS_BIN=bin/package/tree/usr/bin ROCKSDB=.cache/rocksdb-container
     steps:
       - uses: actions/checkout@v6.0.0
         with:

@@ -17,7 +17,7 @@ jobs:
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # for network faults and small disks
       - run: make container-package image VERSION="${GITHUB_REF_NAME#v}"
       - run: make check test
-      - run: make release-test PEGASUS_BIN=bin/package/tree/usr/bin
+      - run: make release-test PEGASUS_BIN=bin/package/tree/usr/bin ROCKSDB=.cache/rocksdb-container
       - run: docker save "pegasus:${GITHUB_REF_NAME#v}" | gzip >"bin/package/pegasus-${GITHUB_REF_NAME#v}-image.tar.gz"
         shell: bash # with pipefail
       - run: make checksums

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs `make package` in the build image of conf/Containerfile, for machines that are not Debian:
-# in-container.sh ENGINE VERSION [FLAG...]. The flags are for `ENGINE run`.
+# in-container.sh ENGINE VERSION [FLAG...]. The flags are for `ENGINE run`. RocksDB is cached apart
+# from that of this machine, whose compiler may be newer.
 set -eu
 cd "$(dirname "$0")/../.."
 engine=$1 version=$2
@@ -9,4 +10,4 @@ shift 2
 "$engine" run --rm --volume "$PWD:/src" --workdir /src --env VERSION="$version" "$@" \
 	"$(awk '$1 == "FROM" && $3 == "AS" { print $2 }' conf/Containerfile)" sh -c '
 	trap "chown -Rfh --reference=. bin .cache" EXIT
-	git config --global --add safe.directory /src && ROCKSDB_JOBS=$(nproc) make package'
+	git config --global --add safe.directory /src && ROCKSDB_JOBS=$(nproc) make package ROCKSDB=.cache/rocksdb-container'
