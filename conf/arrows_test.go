@@ -230,7 +230,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/admincmd":     {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/internal/backupio", "metasvc/internal/monitor", "metasvc/internal/server"},
 	"metasvc/internal/httpapi":      {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/console", "metasvc/internal/admincmd", "metasvc/internal/monitor", "metasvc/internal/server", "metasvc/internal/records", "engine/redis/keystore"},
 	"metasvc/internal/records":      {"metasvc/console", "metasvc/internal/replicacheck", "engine", "engine/redis/keystore", "netcore/access", "netcore/login", "netcore/proto", "netcore/resp"},
-	"metasvc/state":                 {"metasvc/state/conflict", "netcore/access", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
+	"metasvc/state":                 {"metasvc/state/conflict", "netcore/access", "netcore/health/redact", "netcore/health/statename", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"metasvc/state/conflict":        {},
 	"metasvc/internal/balance":      {},
 	"metasvc/internal/handover":     {},

@@ -232,7 +232,7 @@ type Replica struct {
 type Event struct {
 	Seq  int64  `json:"seq"`
 	At   int64  `json:"at"`   // unix milliseconds
-	Kind string `json:"kind"` // "meta", "node", "table", "partition", "guardian", "job", "config"
+	Kind string `json:"kind"` // "meta", "node", "table", "partition", "guardian", "job", "config", "access", "internal"
 	Text string `json:"text"`
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -137,7 +138,7 @@ func (c *SetUser) tell(*State, *Delta) (kind, text string) {
 		what = append(what, "a password")
 	}
 	if c.SetGroups {
-		what = append(what, fmt.Sprintf("groups [%s]", strings.Join(c.Groups, ",")))
+		what = append(what, "the groups "+cmp.Or(strings.Join(c.Groups, ", "), "(none)"))
 	}
 	if what == nil {
 		what = []string{"no password"}

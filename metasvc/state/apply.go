@@ -30,7 +30,8 @@ type Delta struct {
 	Book  bool // of users and grants
 	// restarted: the node that was registered was known under another incarnation.
 	restarted bool
-	kept      bool // Parts are still needed
+	expired   []string // the names of the tables that expired
+	kept      bool     // Parts are still needed
 }
 
 // PartitionChange is a partition with another configuration than before.
@@ -120,7 +121,7 @@ func (c *RegisterNode) tell(_ *State, d *Delta) (kind, text string) {
 	if d.restarted {
 		return "node", fmt.Sprintf("%s restarted", c.Node.Address)
 	}
-	return "node", fmt.Sprintf("%s registered", c.Node.Address)
+	return "node", fmt.Sprintf("%s registered as a replica server", c.Node.Address)
 }
 
 func (s *State) isMember(n proto.NodeID) bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"pegasus/netcore/proto"
 )
@@ -226,5 +227,5 @@ func (c *ForgetBackups) tell(*State, *Delta) (kind, text string) {
 	if len(c.Gone) == 0 {
 		return "", ""
 	}
-	return "job", fmt.Sprintf("backups removed: %v", c.Gone)
+	return "job", "these backups were deleted from their provider: " + strings.Trim(fmt.Sprint(c.Gone), "[]")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
@@ -154,7 +155,7 @@ func (c *DropApp) apply(s *State, d *Delta) Result {
 }
 
 func (c *DropApp) tell(*State, *Delta) (kind, text string) {
-	return "table", fmt.Sprintf("table %s dropped", c.Request.AppName)
+	return unlessEvacuated("table", c.Request.AppName), fmt.Sprintf("table %s dropped", c.Request.AppName)
 }
 
 // ExpireApps removes the dropped tables that had expired at Now (Unix seconds). Notes are events
@@ -169,6 +170,7 @@ func (c *ExpireApps) apply(s *State, d *Delta) Result {
 	for _, a := range s.apps {
 		if gone(a) {
 			d.Apps = append(d.Apps, a.Info.AppID)
+			d.expired = append(d.expired, a.Info.AppName)
 			s.partitions -= len(a.Partitions)
 			s.forget(a.Info.AppID)
 		}
@@ -181,7 +183,7 @@ func (c *ExpireApps) apply(s *State, d *Delta) Result {
 }
 
 func (c *ExpireApps) tell(_ *State, d *Delta) (kind, text string) {
-	return "table", fmt.Sprintf("dropped tables expired and can no longer be recalled: %v", d.Apps)
+	return "table", "these dropped tables have expired and can no longer be recalled: " + strings.Join(d.expired, ", ")
 }
 
 // forget records the ID of an expired table.

@@ -1,9 +1,11 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"pegasus/netcore/proto"
 )
@@ -109,7 +111,8 @@ func (c *SetDatabases) apply(s *State, _ *Delta) Result {
 
 func (c *SetDatabases) tell(*State, *Delta) (kind, text string) {
 	if c.Pin {
-		return "config", fmt.Sprintf("Redis databases set to %q", c.Tables)
+		return "config", "an operator set the tables of the Redis databases to " + strings.Join(c.Tables, ", ")
 	}
-	return "config", fmt.Sprintf("Redis databases taken from redis.tables: %q, previously %q", c.Tables, c.From.Tables)
+	return "config", fmt.Sprintf("the configuration of the servers changed the tables of the Redis databases from %s to %s",
+		cmp.Or(strings.Join(c.From.Tables, ", "), "none"), strings.Join(c.Tables, ", "))
 }

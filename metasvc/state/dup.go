@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"pegasus/netcore/health/statename"
 	"pegasus/netcore/proto"
 )
 
@@ -134,7 +135,7 @@ func (c *SetDuplication) apply(s *State, d *Delta) Result {
 
 func (c *SetDuplication) tell(s *State, _ *Delta) (kind, text string) {
 	n := &c.Duplication
-	return "config", fmt.Sprintf("duplication %d of table %s to cluster %s: %v", n.ID, s.appName(c.AppID), n.Remote, n.Status)
+	return "config", fmt.Sprintf("the duplication of table %s to cluster %s is now %s", s.appName(c.AppID), n.Remote, statename.Of(n.Status))
 }
 
 // touch marks a table as changed, so that its nodes are notified.

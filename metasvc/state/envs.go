@@ -53,7 +53,7 @@ func (c *UpdateAppEnv) apply(s *State, d *Delta) Result {
 }
 
 func (c *UpdateAppEnv) tell(*State, *Delta) (kind, text string) {
-	return "config", fmt.Sprintf("environment of table %s: %s", c.Request.AppName, tellEnvs(&c.Request))
+	return unlessEvacuated("config", c.Request.AppName), fmt.Sprintf("the settings of table %s %s", c.Request.AppName, tellEnvs(&c.Request))
 }
 
 func tellEnvs(r *proto.UpdateAppEnvRequest) string {
@@ -63,11 +63,14 @@ func tellEnvs(r *proto.UpdateAppEnvRequest) string {
 		for i := range min(len(r.Keys), len(r.Values)) {
 			parts = append(parts, r.Keys[i]+"="+r.Values[i])
 		}
-		return "set " + strings.Join(parts, ", ")
+		return "now include " + strings.Join(parts, ", ")
 	case proto.AppEnvOpDel:
-		return "removed " + strings.Join(r.Keys, ", ")
+		return "no longer include " + strings.Join(r.Keys, ", ")
 	}
-	return "cleared"
+	if r.ClearPrefix != nil && *r.ClearPrefix != "" {
+		return "that begin with " + *r.ClearPrefix + " were cleared"
+	}
+	return "were cleared"
 }
 
 // envsToDelete lists the keys that a DEL or CLEAR removes. For DEL they are in the order of the

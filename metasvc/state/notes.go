@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"pegasus/netcore/health/redact"
 	"pegasus/netcore/proto"
 )
 
@@ -17,8 +18,10 @@ import (
 type Note struct {
 	Seq  int64  `thrift:"1"` // from 1, without gaps
 	At   int64  `thrift:"2"` // unix milliseconds, by the clock of the leader of that time
-	Kind string `thrift:"3"` // "meta", "node", "table", "partition", "guardian", "job", "config"
+	Kind string `thrift:"3"` // "meta", "node", "table", "partition", "guardian", "job", "config", "access", KindInternal
 	Text string `thrift:"4"`
+	// FailedOver is the ID of the table if the note is about the failover of a partition, else 0.
+	FailedOver int32 `thrift:"5,opt"`
 }
 
 // Limits of notes: how many are kept, and bytes of a text.
@@ -29,6 +32,9 @@ const (
 
 // note appends a note and forgets the oldest one when there are too many.
 func (s *State) note(at int64, kind, text string) {
+	if strings.Contains(text, "://") { // settings and the errors of providers may have credentials
+		text = redact.URLs(text)
+	}
 	if text = proto.Printable(text); len(text) > maxNoteText {
 		text = strings.ToValidUTF8(text[:maxNoteText], "") + " ..."
 	}
@@ -104,6 +110,9 @@ func (s *State) ApplyAt(at int64, c *Command, d *Delta) Result {
 	}
 	if kind, text := c.Body.tell(s, d); text != "" {
 		s.note(at, kind, text)
+		if b, ok := c.Body.(*Reconfigure); ok && s.failedOver(&d.Parts[0]) {
+			s.notes[(s.lastNote-1)%notesKept].FailedOver = b.Update.Config.GPID.App
+		}
 	}
 	for _, id := range d.Jobs {
 		if j := s.Job(id); j != nil {
@@ -136,57 +145,4 @@ func (s *State) NodeName(id proto.NodeID) string {
 // PartitionName names a partition by table and index.
 func (s *State) PartitionName(g proto.GPID) string {
 	return fmt.Sprintf("%s/%d", s.appName(g.App), g.Part)
-}
-
-func (s *State) tellJob(j *Job) string {
-	about := ""
-	if !j.Node.IsZero() {
-		about = " " + s.NodeName(j.Node)
-	}
-	if j.App != 0 {
-		about += " " + s.appName(j.App)
-	}
-	text := fmt.Sprintf("job %d, %v%s: %v", j.ID, j.Kind, about, j.Status)
-	if steps := j.Kind.Steps(); int(j.Step) < len(steps) && j.Active() {
-		text += ", " + steps[j.Step].Name
-	}
-	if j.Reason != "" {
-		text += " (" + j.Reason + ")"
-	}
-	return text
-}
-
-// tellChange tells how a configuration changed, and on whose word.
-func (s *State) tellChange(u *proto.UpdateConfig, d *Delta) string {
-	if len(d.Parts) != 1 {
-		return ""
-	}
-	old, now := &d.Parts[0], s.Partition(u.Config.GPID)
-	was := append([]proto.NodeID{old.OldPrimary}, old.OldSecondaries...)
-	var parts []string
-	switch {
-	case now.Primary == old.OldPrimary:
-	case old.OldPrimary.IsZero():
-		parts = append(parts, s.NodeName(now.Primary)+" became the first primary")
-	default:
-		parts = append(parts, fmt.Sprintf("%s replaced %s as primary", s.NodeName(now.Primary), s.NodeName(old.OldPrimary)))
-	}
-	for _, n := range now.Secondaries {
-		if !slices.Contains(was, n) {
-			parts = append(parts, s.NodeName(n)+" joined")
-		}
-	}
-	for _, n := range was {
-		if !n.IsZero() && !now.IsMember(n) {
-			parts = append(parts, s.NodeName(n)+" left")
-		}
-	}
-	if len(parts) == 0 {
-		parts = append(parts, "new ballot, same members")
-	}
-	from := u.From
-	if from.IsZero() {
-		from = u.Node
-	}
-	return fmt.Sprintf("%s: %s (requested by %s, ballot %d)", s.PartitionName(u.Config.GPID), strings.Join(parts, ", "), s.NodeName(from), now.Ballot)
 }

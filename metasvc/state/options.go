@@ -1,9 +1,7 @@
 package state
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"pegasus/netcore/proto"
@@ -56,19 +54,6 @@ func (c *SetOption) apply(s *State, d *Delta) Result {
 	s.identityChanged(c.Key, d)
 	s.tokensChanged(c, d)
 	return res
-}
-
-func (c *SetOption) tell(*State, *Delta) (kind, text string) {
-	if text, ok := describeTokenOption(c.Key); ok {
-		return "access", text
-	}
-	switch n, err := strconv.Atoi(c.Value); {
-	case c.Default:
-		return "config", c.Key + " reset to its configured value"
-	case c.Key == OptLevel && err == nil:
-		return "config", "function level set to " + strings.TrimPrefix(proto.MetaFunctionLevel(n).String(), "fl_")
-	}
-	return "config", fmt.Sprintf("%s set to %s", c.Key, c.Value)
 }
 
 // Options returns the options that operators set, by key.

@@ -112,7 +112,7 @@ func (c *Reconfigure) check(s *State) (Result, bool) { return s.checkUpdate(&c.U
 func (c *Reconfigure) apply(s *State, d *Delta) Result { return s.updateConfig(&c.Update, d) }
 
 func (c *Reconfigure) tell(s *State, d *Delta) (kind, text string) {
-	return "partition", s.tellChange(&c.Update, d)
+	return s.tellChange(&c.Update, d)
 }
 
 // UpdateConfig is Reconfigure as it was written when groups had one member. It is only read.

@@ -244,7 +244,7 @@ func (c *ReplaceApp) tell(s *State, d *Delta) (kind, text string) {
 	case proto.ReplaceBlock:
 		text = fmt.Sprintf("table %s blocks its clients until its copy has caught up", s.appName(c.Table))
 	case proto.ReplaceExchange:
-		text = fmt.Sprintf("table %s replaced by its copy; the original, table %d, is dropped", s.appName(c.Copy), c.Table)
+		text = fmt.Sprintf("table %s was replaced by its copy; the original is dropped and has the ID %d", s.appName(c.Copy), c.Table)
 	case proto.ReplaceRelease:
 		text = fmt.Sprintf("table %s was not replaced, and admits its clients again", s.appName(d.Apps[0]))
 	case proto.ReplaceAbandon:

@@ -182,7 +182,8 @@ func (c *ControlSplit) apply(s *State, d *Delta) Result {
 }
 
 func (c *ControlSplit) tell(s *State, _ *Delta) (kind, text string) {
-	return "table", fmt.Sprintf("split of table %s: %v", s.appName(c.AppID), c.Control)
+	did := map[proto.SplitControlType]string{proto.SplitControlPause: "paused", proto.SplitControlRestart: "resumed", proto.SplitControlCancel: "canceled"}
+	return "table", fmt.Sprintf("the split of table %s was %s", s.appName(c.AppID), did[c.Control])
 }
 
 // hasUnregisteredChild reports whether any child is unregistered. It starts searching after the
@@ -251,5 +252,5 @@ func (c *RegisterChild) apply(s *State, d *Delta) Result {
 }
 
 func (c *RegisterChild) tell(s *State, _ *Delta) (kind, text string) {
-	return "partition", fmt.Sprintf("%s: split off", s.PartitionName(c.Update.Config.GPID))
+	return "partition", fmt.Sprintf("%s: the new partition was split off and is in service", s.PartitionName(c.Update.Config.GPID))
 }

@@ -78,7 +78,8 @@ func (c *RecallApp) apply(s *State, d *Delta) Result {
 }
 
 func (c *RecallApp) tell(s *State, _ *Delta) (kind, text string) {
-	return "table", fmt.Sprintf("table %d recalled as %s", c.Request.AppID, s.appName(c.Request.AppID))
+	name := s.appName(c.Request.AppID)
+	return unlessEvacuated("table", name), fmt.Sprintf("a dropped table was recalled as %s", name)
 }
 
 func (c *RenameApp) check(s *State) (res Result, done bool) {
@@ -137,7 +138,7 @@ func (c *SetIdempotent) apply(s *State, d *Delta) Result {
 }
 
 func (c *SetIdempotent) tell(s *State, _ *Delta) (kind, text string) {
-	return "config", fmt.Sprintf("atomic_idempotent of table %s set to %v", s.appName(c.AppID), c.Value)
+	return "config", fmt.Sprintf("idempotent atomic writes were turned %s for table %s", onOff(c.Value), s.appName(c.AppID))
 }
 
 // Appoint makes a node the only member of a partition that has no member able to serve: after a

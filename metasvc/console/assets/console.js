@@ -107,7 +107,7 @@ async function poll() {
     o.changes &&= may("control");
     if (o.last_event < state.lastEvent) state.events = [];
     tell(o.events);
-    state.events = [...state.events, ...o.events].slice(-1000);
+    state.events = [...state.events, ...o.events.filter((e) => e.kind !== "internal")].slice(-1000);
     state.lastEvent = o.last_event;
     state.overview = o;
     state.plight = null;

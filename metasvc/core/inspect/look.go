@@ -169,7 +169,7 @@ func (c *Controller) Explain(to proto.NodeID, typ proto.ConfigType, node proto.N
 	case proto.CTRegisterChild:
 		return "asked " + c.ServerName(to) + " to split the partition"
 	}
-	return fmt.Sprintf("asked %s for %v of %s", c.ServerName(to), typ, c.ServerName(node))
+	return fmt.Sprintf("asked %s to change the role of %s", c.ServerName(to), c.ServerName(node))
 }
 
 func (c *Controller) names(ids []proto.NodeID) string {

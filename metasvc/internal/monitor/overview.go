@@ -34,8 +34,8 @@ func levelWord(l proto.MetaFunctionLevel) string { return strings.TrimPrefix(l.S
 func (w *Watcher) News(after int64) *console.News {
 	notes, last := w.s.Core.State().Notes(after)
 	n := &console.News{Events: make([]console.Event, len(notes)), LastEvent: last}
-	for i := range notes {
-		n.Events[i] = console.Event(notes[i])
+	for i, note := range notes {
+		n.Events[i] = console.Event{Seq: note.Seq, At: note.At, Kind: note.Kind, Text: note.Text}
 	}
 	return n
 }
