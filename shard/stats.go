@@ -129,7 +129,8 @@ func newSnapshotAsked() *snapshotAsked {
 
 func (m *snapshotAsked) deliver(sh *Shard) {
 	s := m.to
-	s.At = sh.clock()
+	s.At, s.Time = sh.clock(), sh.node.clock.Now()
+	s.TableFailures, sh.replies.TableFailures = sh.replies.TableFailures, s.TableFailures
 	s.Stats, s.Failures, s.LogMeter, s.Log = sh.counters(), sh.replies.Failures, sh.logMeter, sh.log.Stats()
 	if sh.id == 0 {
 		s.Links = sh.node.leases.Health()

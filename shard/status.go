@@ -40,7 +40,7 @@ func (s *metaServer) Status(sizes bool, done func(*proto.NodeStatusReport)) {
 		}
 		security := problem.Security(n.opts.TLS.Plain(), anonymous, n.opts.Audit.Err())
 		r.Problems = n.problems.List(append(slices.Concat(problems...), security...)...)
-		r.Queues = n.collector.Pressure.Queues()
+		r.Queues, r.Usage = n.collector.Pressure.Queues(), n.collector.TakeUsage(r.Replicas)
 		r.FileLimit, r.MoreReplicas = n.files.Room()
 		done(r)
 	})

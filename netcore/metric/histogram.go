@@ -3,6 +3,7 @@
 package metric
 
 import (
+	"encoding/binary"
 	"math"
 	"math/bits"
 )
@@ -119,4 +120,28 @@ func (h *Histogram) Below(dst []uint64, first, last int) []uint64 {
 		dst = append(dst, seen)
 	}
 	return dst
+}
+
+// Encode returns a pair of varints for each bucket in use: its highest value and its count.
+func (h *Histogram) Encode() string {
+	var b []byte
+	for i, n := range &h.counts {
+		if n > 0 {
+			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(highest(i))), n)
+		}
+	}
+	return string(b)
+}
+
+// MergeEncoded adds the values of a result of Encode. It ignores a malformed rest.
+func (h *Histogram) MergeEncoded(encoded string) {
+	for b := []byte(encoded); len(b) > 0; {
+		value, i := binary.Uvarint(b)
+		n, j := binary.Uvarint(b[max(i, 0):])
+		if i <= 0 || j <= 0 {
+			return
+		}
+		h.RecordN(int64(value), n)
+		b = b[i+j:]
+	}
 }

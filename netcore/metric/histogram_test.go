@@ -86,3 +86,18 @@ func BenchmarkRecord(b *testing.B) {
 		h.Record(v & MaxValue)
 	}
 }
+
+func TestEncodedHistogramMergesLikeTheOriginal(t *testing.T) {
+	var h, twice Histogram
+	for v := int64(0); v < MaxValue; v += v/20 + 1 {
+		h.RecordN(v, uint64(v%1000))
+	}
+	encoded := h.Encode()
+	twice.MergeEncoded(encoded)
+	twice.MergeEncoded(encoded + "\x05") // a value without its count
+	twice.MergeEncoded("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")
+	h.Merge(&h)
+	if twice.counts != h.counts || twice.Count() != h.Count() {
+		t.Errorf("merged %v, want %v", twice.counts, h.counts)
+	}
+}

@@ -73,6 +73,28 @@ type NodeStatusReport struct {
 	Problems []Problem `thrift:"11,opt"`
 	// Queues are those of the tables that use noticeable time, wait or have requests shed.
 	Queues []TableQueue `thrift:"12,opt"`
+	// Usage is set in the first report after a usage period has ended.
+	Usage *NodeUsage `thrift:"13,opt"`
+}
+
+// UsagePeriodSeconds is the length of a usage period. Periods begin at its multiples in cluster
+// time, so they are the same on all servers.
+const UsagePeriodSeconds = 15
+
+// NodeUsage is what a node served in one period. It has no running totals that a restart would reset.
+type NodeUsage struct {
+	Period int64        `thrift:"1"` // its start in Unix seconds, divided by UsagePeriodSeconds
+	Tables []TableUsage `thrift:"2"`
+}
+
+// TableUsage is the part of a NodeUsage for one table.
+type TableUsage struct {
+	AppID int32 `thrift:"1"`
+	// Reads and Writes are histograms of latencies in nanoseconds, see metric.Histogram.Encode.
+	Reads  string `thrift:"2,opt"`
+	Writes string `thrift:"3,opt"`
+	Errors int64  `thrift:"4,opt"` // requests that were answered with an error
+	Bytes  int64  `thrift:"5,opt"` // size of the table's replicas on the node
 }
 
 // TableQueue describes the requests of a table on a node in the last five seconds.

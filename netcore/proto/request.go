@@ -45,6 +45,9 @@ type Request struct {
 // ReplyTo returns what is needed to answer req after its frame is gone. It allocates only for native requests.
 func (req *Request) ReplyTo() ReplyTo {
 	to := ReplyTo{Framing: req.Framing, Code: req.Code, Seq: req.Seq}
+	if !req.Relayed {
+		to.AppID = req.GPID.App
+	}
 	if req.Framing == FramingRDSN {
 		to.Native = (*[NativeHeaderLen]byte)(append(make([]byte, 0, NativeHeaderLen), req.Header...))
 	}
@@ -55,6 +58,7 @@ func (req *Request) ReplyTo() ReplyTo {
 type ReplyTo struct {
 	Framing Framing
 	Code    Code
+	AppID   int32 // the table that a failure counts for; 0 if the relaying server counts it
 	Seq     uint64
 	// Native is a copy of the request's native header; nil for THFT.
 	Native *[NativeHeaderLen]byte

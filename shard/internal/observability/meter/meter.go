@@ -205,6 +205,23 @@ func (f *Failures) Add(o *Failures) {
 	}
 }
 
+// TableFailures counts rejected requests by the ID of their table.
+type TableFailures map[int32]int64
+
+// maxFailingTables bounds TableFailures, because a client can send any ID.
+const maxFailingTables = 1024
+
+// Add counts n failures. Those of too many tables count for ID 0.
+func (f *TableFailures) Add(table int32, n int64) {
+	if *f == nil {
+		*f = TableFailures{}
+	}
+	if len(*f) >= maxFailingTables && (*f)[table] == 0 {
+		table = 0
+	}
+	(*f)[table] += n
+}
+
 // Log counts the writes of a shard's log.
 type Log struct {
 	Took    metric.Histogram // nanoseconds of a write and its sync

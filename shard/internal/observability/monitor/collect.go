@@ -76,7 +76,8 @@ type Stats struct {
 // Snapshot is a shard's counters at one moment. The shard fills in the exported fields and calls
 // Replica for each of its replicas, then Done.
 type Snapshot struct {
-	At       int64 // the server's clock
+	At       int64     // the server's clock
+	Time     time.Time // the cluster time
 	Stats    Stats
 	Failures meter.Failures
 	LogMeter meter.Log
@@ -84,6 +85,8 @@ type Snapshot struct {
 	Links    transport.Health // of shard 0
 	Replicas map[proto.GPID]*Replica
 	Accounts map[int32]Account // by the ID of the table
+	// TableFailures are those since the shard's previous snapshot.
+	TableFailures meter.TableFailures
 	// Replies has the unread replies of each tenant, in bytes, while their memory is scarce.
 	Replies map[fairshare.Name]int64
 	// Last marks the end of a period, which resets the hot key counters.
@@ -211,6 +214,7 @@ type Collector struct {
 	sizes   map[proto.GPID]engine.Stats
 	files   map[proto.GPID]int // table files with records
 	totals  totals
+	usage   usage
 
 	recent atomic.Pointer[map[proto.GPID]*Load] // for the loops, which must not wait for mu
 }
@@ -257,6 +261,7 @@ func (s *Snapshot) Renew(last bool) {
 	s.round, s.Last = s.round+1, last
 	s.Replies = nil
 	clear(s.Accounts)
+	clear(s.TableFailures)
 }
 
 // Recent is the load of a replica in its last period; nil before that is known. It must not be
@@ -334,7 +339,8 @@ func (c *Collector) absorb(a *Snapshot) {
 	if c.spare[i] = c.newest[i]; c.spare[i] == nil {
 		c.spare[i] = NewSnapshot(i, c.arrived)
 	}
-	c.totals.advance(c.newest[i], a)
+	c.usage.advance(a)
+	c.totals.advance(c.newest[i], a, c.usage.addRequests)
 	c.newest[i] = a
 	c.totals.expire(c.newest)
 	if a.Last {

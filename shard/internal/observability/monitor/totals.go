@@ -38,7 +38,8 @@ type shardAccount struct {
 }
 
 // advance adds the growth between two snapshots of a shard. before is nil for the first.
-func (t *totals) advance(before, now *Snapshot) {
+// It calls grown with the present and the earlier counters of each replica.
+func (t *totals) advance(before, now *Snapshot, grown func(table int32, now, base *meter.Meter)) {
 	var previous map[proto.GPID]*Replica
 	if before != nil {
 		previous = before.Replicas
@@ -61,6 +62,7 @@ func (t *totals) advance(before, now *Snapshot) {
 		}
 		table := t.tables.touch(label(r.Table), now.At)
 		addRequests(&table.kinds, &r.Kinds, base)
+		grown(g.App, &r.Kinds, base)
 		table.transactions.AddGrowth(r.Transactions, transactions)
 	}
 	for id, a := range now.Accounts {

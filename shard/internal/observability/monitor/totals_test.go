@@ -27,6 +27,7 @@ type fakeServer struct {
 	names    map[int32]string
 	replicas map[proto.GPID]*Replica
 	accounts map[shardAccount]*fairshare.Stats
+	failures meter.TableFailures
 }
 
 func newFakeServer(t *testing.T) *fakeServer {
@@ -70,7 +71,8 @@ func (s *fakeServer) serve(g proto.GPID, gets uint64, latency int64) {
 }
 
 func (s *fakeServer) fill(a *Snapshot) error {
-	a.At = int64(s.now)
+	a.At, a.Time = int64(s.now), time.Unix(firstPeriod*proto.UsagePeriodSeconds, 0).Add(s.now)
+	a.TableFailures, s.failures = s.failures, nil
 	for g, from := range s.replicas {
 		if key := accountKey(g); key.shard == a.shard {
 			r := a.Replica(g)

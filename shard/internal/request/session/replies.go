@@ -17,6 +17,8 @@ type Replies struct {
 	Sessions Sessions
 	// Failures counts the rejected requests.
 	Failures meter.Failures
+	// TableFailures counts the rejected reads and writes since the last snapshot.
+	TableFailures meter.TableFailures
 	Large
 
 	batches []*Batch // of this turn, by the shard that has the session
@@ -86,6 +88,9 @@ func (r *Replies) Answer(c *Call, result any) {
 // Fail answers with an error of the RPC level and no body.
 func (r *Replies) Fail(c *Call, code proto.ErrCode) {
 	r.Failures.Count(c.To.Code, code)
+	if c.To.AppID != 0 && (c.To.Code.IsRead() || c.To.Code.IsWrite()) {
+		r.TableFailures.Add(c.To.AppID, 1)
+	}
 	if c.Trace != 0 {
 		r.traceFailed(c, code)
 	}
