@@ -87,7 +87,7 @@ func TestFloodOfNotes(t *testing.T) {
 			for _, n := range list {
 				kinds[n.Kind]++
 			}
-			if len(list) > core.MaxObserved || kinds["node"] != 1 || kinds["guardian"] != core.MaxObserved-1-monitor.NoteReserve || !strings.HasSuffix(list[len(list)-1].Text, " more events within a second") {
+			if len(list) > core.MaxObserved || kinds["node"] != 1 || kinds["guardian"] != core.MaxObserved-1-monitor.NoteReserve || !strings.HasSuffix(list[len(list)-1].Text, " more events happened within a second and were not recorded") {
 				t.Errorf("%d notes, %v, the last one %+v", len(list), kinds, list[len(list)-1])
 			}
 		}

@@ -371,6 +371,11 @@ func TestListsAreTrimmed(t *testing.T) {
 	if _, _, text := g.get(leader, "ann", "GET", "/meta/apps", ""); strings.Contains(text, "secret") || !strings.Contains(text, `"app_name":"t"`) {
 		t.Errorf("the page shows ann %s", text)
 	}
+	for path, want := range map[string]int{"table/history?name=t": 200, "table/history?name=secret": 403, "history": 403} {
+		if status, _, text := g.get(leader, "ann", "GET", "/api/v1/"+path, ""); status != want {
+			t.Errorf("%s answers ann with %d, want %d: %s", path, status, want, text)
+		}
+	}
 	if stranger.told() > 0 {
 		t.Error("a node that does not know the secret was taken in")
 	}

@@ -70,3 +70,33 @@ type Bytes struct {
 	// Ref is the parameter key that opens a Key, or the parameter element that opens a Value.
 	Ref string `json:"ref"`
 }
+
+// History is GET /api/v1/history and /api/v1/table/history?name=NAME: the last hour, oldest first.
+type History struct {
+	Step        int64       `json:"step"`         // the length of a period in seconds
+	LeaderSince int64       `json:"leader_since"` // Unix seconds; what earlier leaders recorded is missing
+	Omitted     bool        `json:"omitted"`      // too many other tables have a history
+	Points      []Point     `json:"points"`
+	Failovers   []Failovers `json:"failovers"`
+}
+
+// Point is one period. Rates are per second; latencies are in microseconds, 0 without requests.
+type Point struct {
+	At       int64   `json:"at"`       // its start in Unix seconds
+	Servers  int     `json:"servers"`  // how many replica servers reported it
+	Expected int     `json:"expected"` // how many should have
+	Reads    float32 `json:"reads"`
+	Writes   float32 `json:"writes"`
+	Errors   float32 `json:"errors"`
+	Bytes    int64   `json:"bytes"` // of all replicas
+	ReadP50  int64   `json:"read_p50"`
+	ReadP99  int64   `json:"read_p99"`
+	WriteP50 int64   `json:"write_p50"`
+	WriteP99 int64   `json:"write_p99"`
+}
+
+// Failovers counts the partitions whose primary failed and was replaced in a period.
+type Failovers struct {
+	At         int64 `json:"at"` // as in Point
+	Partitions int32 `json:"partitions"`
+}

@@ -8,6 +8,7 @@ import (
 
 	"pegasus/metasvc/console"
 	"pegasus/metasvc/core"
+	"pegasus/metasvc/internal/history"
 	"pegasus/metasvc/internal/monitor"
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/access"
@@ -30,6 +31,7 @@ var Looks = map[string]look{
 	"me": {Need: proto.NeedNothing}, "metas": {Need: proto.NeedLogin}, "overview": {Need: proto.NeedLogin}, "map": {Need: proto.NeedLogin},
 	"table": {proto.OnTable(proto.RightRead), true}, "node": {Need: server.ToSee}, "events": {Need: server.ToSee}, "backups": {Need: server.ToSee},
 	"records": {proto.OnTable(proto.RightRead), true}, "duplications": {Need: server.ToSee}, "access": {Need: server.ToSee},
+	"history": {Need: server.ToSee}, "table/history": {proto.OnTable(proto.RightRead), true},
 }
 
 // consolePage answers requests below those two paths; it returns false for all others.
@@ -76,7 +78,7 @@ func (s *API) consolePage(v *server.Caller, path string, req *httpfront.Request,
 		tables = append(tables, s.Core.State().AccessTo(args.Get("name")))
 	}
 	switch {
-	case !s.May(v, l.Need, tables) && !(name == "table" && s.SeesAll(v)):
+	case !s.May(v, l.Need, tables) && !(l.Table && name != "records" && s.SeesAll(v)):
 		answer(s.denied(v, req, path, server.Targets(tables), l.Need))
 	case name == "me":
 		answer(s.mePage(v, req))
@@ -117,9 +119,9 @@ func (s *API) api(v *server.Caller, name string, req *httpfront.Request, args ur
 		reply(apiAnswer(more))
 		return
 	}
-	all, key := s.SeesAll(v), args.Get(map[string]string{"table": "name", "node": "address"}[name])
+	all, key := s.SeesAll(v), args.Get(map[string]string{"table": "name", "table/history": "name", "node": "address"}[name])
 	of := name + " " + key
-	if !all && name != "table" {
+	if !all && !Looks[name].Table {
 		of += " for " + v.Who.Name
 		if more != nil {
 			more.Events = []console.Event{}
@@ -164,6 +166,15 @@ func (s *API) lookFor(name, key string, all bool, sees func(access.Table) bool) 
 			return v, by.Turn(func() { v = w.Backups() })
 		case "access":
 			return v, by.Turn(func() { v = w.Access() })
+		case "history":
+			return v, by.Turn(func() { v = w.History(history.Cluster) })
+		case "table/history":
+			by.Turn(func() {
+				if a := s.Core.State().AppByName(key); a != nil {
+					v = w.History(a.Info.AppID)
+				}
+			})
+			return v, v != nil
 		case "duplications":
 			return w.Duplications(by)
 		case "table":

@@ -7,7 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/metasvc/console"
 	"pegasus/metasvc/core"
+	"pegasus/metasvc/internal/history"
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/internal/server"
 	"pegasus/metasvc/state"
@@ -28,6 +30,12 @@ type Watcher struct {
 	logged    int64 // Seq of the newest note that is in this server's log, or was not its to log
 
 	Assessor assessor
+
+	// history outlasts a change of role. Every meta server notes failovers in it, but only the
+	// leader receives usage reports.
+	history     *history.History
+	living      int   // the number of nodes that are alive
+	leaderSince int64 // Unix seconds
 
 	// Pending waits to be stored, at most core.MaxObserved; omitted did not find room. Storing costs an entry of the journal: there
 	// may be credit of them at once, after that one a second.
@@ -58,6 +66,10 @@ func NewWatcher(s *server.Server) *Watcher {
 		Cache: answerCache{}, Credit: NoteCredit,
 	}
 	w.Assessor = assessor{s: s, watch: w}
+	w.history = history.New(func(table int32) bool {
+		a := s.Core.State().App(table)
+		return a != nil && a.Available()
+	})
 	return w
 }
 
@@ -87,7 +99,7 @@ func (w *Watcher) TakeNotes() []state.Note {
 	}
 	w.Credit--
 	if w.Omitted > 0 {
-		w.Pending = append(w.Pending, state.Note{At: w.s.Loop.WallMicros() / 1000, Kind: "meta", Text: fmt.Sprintf("%d more events within a second", w.Omitted)})
+		w.Pending = append(w.Pending, state.Note{At: w.s.Loop.WallMicros() / 1000, Kind: "meta", Text: fmt.Sprintf("%d more events happened within a second and were not recorded", w.Omitted)})
 	}
 	list := w.Pending
 	w.Pending, w.Omitted = nil, 0
@@ -100,7 +112,7 @@ func (w *Watcher) Stepped(ev core.Event, effects *core.Effects) {
 		w.role = role
 		w.newRole()
 	}
-	w.logNotes()
+	w.readNotes()
 	if w.role != core.Leading {
 		return
 	}
@@ -128,12 +140,16 @@ func (w *Watcher) Stepped(ev core.Event, effects *core.Effects) {
 	}
 }
 
-// logNotes writes new events to the log of the leader, and only there, so that each is in one log.
-func (w *Watcher) logNotes() {
+// readNotes marks new failovers in the history. It writes new events to the log of the leader, and
+// only there, so that each is in one log.
+func (w *Watcher) readNotes() {
 	notes, last := w.s.Core.State().Notes(w.logged)
-	if w.role == core.Leading && last > w.logged {
-		for i := range notes {
-			w.s.Log.Info(notes[i].Text, zap.String("kind", notes[i].Kind), zap.Int64("event", notes[i].Seq))
+	for _, n := range notes {
+		if n.FailedOver != 0 && n.Seq > w.logged {
+			w.history.Failover(time.UnixMilli(n.At), n.FailedOver)
+		}
+		if w.role == core.Leading && n.Seq > w.logged {
+			w.s.Log.Info(n.Text, zap.String("kind", n.Kind), zap.Int64("event", n.Seq))
 		}
 	}
 	w.logged = last
@@ -157,6 +173,7 @@ func (w *Watcher) newRole() {
 	clear(w.Cache)
 	w.Pending, w.Omitted, w.metas = nil, 0, nil
 	if w.role == core.Leading {
+		w.leaderSince = w.now().Unix
 		w.Note("meta", "%s became the meta leader", w.s.Options.Advertise)
 		for _, m := range w.s.Members {
 			w.metas = append(w.metas, m.ID)
@@ -166,7 +183,11 @@ func (w *Watcher) newRole() {
 
 func (w *Watcher) lookAtNodes() {
 	st := w.s.Core.State()
+	w.living = 0
 	w.s.Core.Inspect().EachAlive(func(id proto.NodeID, alive bool) {
+		if alive {
+			w.living++
+		}
 		w.noteProbation(id)
 		was, known := w.alive[id]
 		if was == alive && known {
@@ -214,7 +235,17 @@ func (w *Watcher) lookAtGroup(metas []string) {
 func (w *Watcher) StatusReported(link uint64, m *proto.NodeStatusReport) {
 	if id, ok := w.s.Core.NodeOn(link); ok && id == m.Node {
 		w.status[id] = &proto.NodeStatusReport{Disks: m.Disks, Problems: m.Problems, Queues: m.Queues} // the core keeps the rest
+		if m.Usage != nil {
+			w.history.Add(w.s.Clock.Now(), m.Usage, w.living)
+		}
 	}
+}
+
+// History returns the last hour of a table or of history.Cluster.
+func (w *Watcher) History(table int32) *console.History {
+	h := w.history.Of(w.s.Clock.Now(), table)
+	h.LeaderSince = w.leaderSince
+	return h
 }
 
 // Start begins the periodic assessment of the cluster's health.
