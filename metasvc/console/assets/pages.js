@@ -3,6 +3,7 @@
 
 import { active, balanceAct, guardian, jobActs, jobName, nodeActs } from "./acts.js";
 import { backups } from "./backups.js";
+import { historyCharts, withHistory } from "./charts.js";
 import { el, site } from "./dom.js";
 import { dropped, droppedTables } from "./dropped.js";
 import { duplications, duplicationsOfTable } from "./duplications.js";
@@ -124,6 +125,7 @@ const hotColumns = [
   { name: "Node", address: true, value: (h) => h.node, cell: (h) => link("node", h.node) },
 ];
 
+const layout = (t) => t.envs?.["redis.layout"] ?? "none";
 const envList = (envs) => Object.entries(envs ?? {}).map(([k, v], i) => [i ? ", " : "", el("code", null, `${k}=${v}`)]);
 
 const newestSeen = new Map(); // URL -> its latest answer
@@ -182,7 +184,7 @@ export const pages = {
   cluster: {
     title: "Cluster", cluster: true,
     count: faults,
-    needs: () => "/api/v1/map",
+    needs: (_, s) => withHistory(s, "/api/v1/map", "/api/v1/history"),
     draw: (s, _, again) => {
       const o = s.overview;
       return [
@@ -192,6 +194,7 @@ export const pages = {
           o.concerns.length > concernsShown ? el("details", { key: "more" }, el("summary", null, "show more"),
             table("concerns2", "more unhealthy partitions", concernColumns, o.concerns.slice(concernsShown), { keyOf: (c) => c.gpid, again }),
             o.more_concerns ? el("p.quiet", null, `${count(o.more_concerns)} more are not listed here; see the pages of the tables.`) : null) : null] : null,
+        historyCharts(s),
         el("h2", null, "Nodes and their replicas"), clusterMap(s),
         el("p.legend", { "aria-hidden": "true" }, el("span", null, el("i.sq.primary.h-healthy"), "primary"), el("span", null, el("i.sq.h-healthy"), "secondary"),
           el("span", null, el("i.sq.learner.h-ill"), "learner"), el("span", null, el("i.sq.primary.h-ill"), "under-replicated"),
@@ -211,6 +214,7 @@ export const pages = {
           { name: "Table", named: true, value: (t) => t.name, cell: (t) => link("table", t.name) },
           { name: "Health", value: (t) => (t.health.dead ?? 0) * 1e6 + t.partitions - (t.health.healthy ?? 0), cell: tableHealth },
           { name: "Partitions", num: true, value: (t) => t.partitions, cell: (t) => `${t.partitions} × ${t.replicas}` },
+          { name: "Layout", value: layout, note: "the Redis layout, redis.layout" },
           ...queueColumns,
           { name: "Traffic", cell: (t) => spark(s.history.get("t" + t.name)) },
           ...trafficColumns,
@@ -222,18 +226,19 @@ export const pages = {
   },
   table: {
     title: "Table", below: "tables",
-    needs: (name) => "/api/v1/table?name=" + encodeURIComponent(name),
+    needs: (name, s) => withHistory(s, "/api/v1/table?name=" + encodeURIComponent(name), "/api/v1/table/history?name=" + encodeURIComponent(name)),
     draw: (s, name, again) => {
       if (!s.page?.list) return [el("h1", null, name), s.page?.gone ? dropped(s, name) ?? pending(s) : pending(s)];
       const t = s.page.table, list = s.page.list.filter((p) => matches(s, p.index, healthName(p.health), p.primary, p.secondaries, p.doing));
       return [
         el("h1", null, t.name, " ", tableHealth(t)),
-        el("p", null, `${plural(t.partitions, "partition")} of ${plural(t.replicas, "replica")}; a write needs ${plural(t.min_write, "member")}. Created ${date(t.created)}. `,
+        el("p", null, `${plural(t.partitions, "partition")} of ${plural(t.replicas, "replica")}; a write needs ${plural(t.min_write, "member")}. Redis layout: ${layout(t)}. Created ${date(t.created)}. `,
           Object.keys(t.envs ?? {}).length ? ["Environment: ", envList(t.envs)] : "No environment variables.", " ",
           el("a", { href: recordsLink({ name: t.name, as: defaultMode(t) }) }, "Browse records")),
         s.overview.changes ? el("div.acts", { key: "acts" }, balanceAct(s, t.name)) : null,
         el("div.squares", { class: many(t.partitions), role: "img", "aria-label": "health of the partitions" }, s.page.list.map((p) => el("div.sq.primary", { key: p.index, class: "h-" + p.health, title: `${p.index}: ${healthName(p.health)}` }))),
-        filterBox(s, again, "partitions"),
+        historyCharts(s, t),
+        el("h2", null, "Partitions"), filterBox(s, again, "partitions"),
         table("partitions", "partitions of " + t.name, partitionColumns(s.page.list), list, { keyOf: (p) => p.index, again, none: "No partition matches." }),
         unmeasured(list),
         queueList(s.page.queues, "node", again),

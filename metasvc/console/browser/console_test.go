@@ -165,6 +165,7 @@ func TestNodeFails(t *testing.T) {
 	p.wait("the problem list names it", "document.querySelector('[aria-label=problems]')?.textContent.includes('server_dead')")
 	p.text(victim + " left")
 	p.wait("it is read out", fmt.Sprintf("document.getElementById('news').innerText.includes(%q)", victim+" stopped responding"))
+	p.wait("the charts mark the failover", "document.querySelector('.plot .failover')")
 	p.onPhone("node-failed")
 	p.goTo("nodes")
 	p.wait("the page of nodes counts it", "document.querySelector('nav a[aria-current] .count')?.innerText === '1'")

@@ -24,6 +24,7 @@ type fake struct {
 	tables  map[string]console.Partitions
 	events  []console.Event
 	backups console.Backups
+	history console.History
 	more    map[string]any // answers by path
 }
 
@@ -136,6 +137,7 @@ func newFake(t *testing.T, z size) *fake {
 		})
 	}
 	f.happen(now, z)
+	f.history = busyHour(now)
 	return f
 }
 
@@ -198,6 +200,8 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(`{"login": "off", "name": "", "cluster": ["settings", "control"], "token": "", "private": true}`))
 	case "/api/v1/map":
 		say(f.clusterMap())
+	case "/api/v1/history", "/api/v1/table/history":
+		say(f.history)
 	case "/api/v1/backups":
 		say(f.backups)
 	case "/api/v1/metas":
