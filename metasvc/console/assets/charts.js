@@ -68,7 +68,8 @@ function plot({ title, lines, format, base = 10, zeroIsGap }, h, x, ticks, marks
       marks.map((m) => el("i.mark", { class: m.kind, "--at": x(m.from) + "%", "--part": x(m.to) - x(m.from) + "%" })),
       el("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, names.map((n, i) => el("path", { class: "line" + i, d: path(n) }))),
       pointer ? el("i.mark.pointer", { "--at": x(pointer + h.step / 2) + "%" }) : null),
-    el("div.x", { "aria-hidden": "true" }, ticks.map((t) => el("span", { "--at": x(t) + "%" }, clock(t * 1000).replace(/\D\d\d$/, "")))));
+    el("div.x", { "aria-hidden": "true" }, pointer ? el("span", { "--at": x(pointer + h.step / 2) + "%" }, clock(pointer * 1000))
+      : ticks.map((t) => el("span", { "--at": x(t) + "%" }, clock(t * 1000).replace(/\D\d\d$/, "")))));
 }
 
 /**

@@ -216,7 +216,7 @@ export const pages = {
           { name: "Partitions", num: true, value: (t) => t.partitions, cell: (t) => `${t.partitions} × ${t.replicas}` },
           { name: "Layout", value: layout, note: "the Redis layout, redis.layout" },
           ...queueColumns,
-          { name: "Traffic", cell: (t) => spark(s.history.get("t" + t.name)) },
+          { name: "Traffic", minor: true, cell: (t) => spark(s.history.get("t" + t.name)) },
           ...trafficColumns,
         ], live, { keyOf: (t) => t.id, again, none: s.filter ? "No table matches." : "There are no tables. Create one in the shell: create NAME." }),
         unmeasured(live),
