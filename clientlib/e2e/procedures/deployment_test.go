@@ -14,7 +14,7 @@ func TestDeploymentEndsWithAHealthyCluster(t *testing.T) {
 	testenv.Program(t, "curl")
 	follow(t, "deployment.md#deployment", site.Options{}, func(s *site.Site, p *procedure) {
 		p.Step(1)
-		p.Skip("make package", "bin/package/", "tar ", "useradd", "sudo cp", "daemon-reload") // see make package-test
+		p.Skip("make package", "make container-package", "bin/package/", "tar ", "useradd", "sudo cp", "daemon-reload") // see make package-test
 		for _, h := range s.Hosts {
 			testenv.Must(t, os.Symlink(onebox.Daemons(t), h.Path("pegasus_1.2.3_amd64.deb")))
 			h.Run(p.Code("apt install"))
