@@ -50,6 +50,10 @@ func shape(t *testing.T, text string) string {
 		}
 		walk("", v)
 	}
+	// sst_dump prints the properties that the linked RocksDB knows, and 7.8 lacks these.
+	for _, name := range []string{"largest sequence number in file", "time stamp of newest key", "user defined timestamps persisted"} {
+		delete(paths, ".properties."+name)
+	}
 	var list []string
 	for p := range paths {
 		list = append(list, p)
