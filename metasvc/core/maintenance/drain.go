@@ -26,10 +26,7 @@ func (c *Controller) empty(j *state.Job, plan func(proto.GPID, *state.App, *stat
 	if m == nil {
 		return st
 	}
-	// Servers that were drained and restarted together would wait for each other for ever.
-	if j.Kind == state.JobDrain && c.State().Node(node).Incarnation != j.Since {
-		return control.StepState{Failed: "the node restarted before it was drained, and is back in service"}
-	}
+	restarted := j.Kind == state.JobDrain && c.State().Node(node).Incarnation != j.Since
 	if c.Behind() { // what is near the node may lack something
 		return control.StepState{Thinking: true}
 	}
@@ -56,6 +53,10 @@ func (c *Controller) empty(j *state.Job, plan func(proto.GPID, *state.App, *stat
 	}), func(control.Now, *control.Effects) control.StepState {
 		if busy > 0 {
 			st.Waiting = ""
+		}
+		// Servers that were drained and restarted together would wait for each other for ever.
+		if restarted && st.Waiting != "" {
+			st.Failed = "the node restarted before it could be drained, and is back in service"
 		}
 		return st
 	})
