@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 engine=$1 version=$2
 shift 2
 # The container's root does not own the clone, so git needs a hint, and the results their owner.
-"$engine" run --rm --volume "$PWD:/src" --workdir /src --env VERSION="$version" "$@" \
+"$engine" run --rm --volume "$PWD:/src" --workdir /src --env VERSION="$version" --env GIT_OPTIONAL_LOCKS=0 "$@" \
 	"$(awk '$1 == "FROM" && $3 == "AS" { print $2 }' conf/Containerfile)" sh -c '
 	trap "chown -Rfh --reference=. bin .cache" EXIT
 	git config --global --add safe.directory /src && ROCKSDB_JOBS=$(nproc) make package ROCKSDB=.cache/rocksdb-container'
