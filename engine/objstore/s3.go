@@ -85,7 +85,8 @@ func (b *bucket) Write(ctx context.Context, name string, from io.ReadSeeker, siz
 	return info, b.retry(ctx, func() error {
 		body := &section{source: from, size: size, sending: b.traffic, ctx: ctx}
 		defer body.revoke()
-		opts.DisableContentSha256 = b.clock.skewed()
+		// With a streaming signature, minio-go would send an empty file without Content-Length.
+		opts.DisableContentSha256 = b.clock.skewed() || size == 0
 		_, err := b.client.PutObject(ctx, b.name, b.key(name), body, size, partSums[0], "", opts)
 		return b.fault(err)
 	})

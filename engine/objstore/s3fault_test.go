@@ -179,3 +179,20 @@ func TestS3Settings(t *testing.T) {
 		}
 	}
 }
+
+// A checkpoint of RocksDB 9 has an empty file, and S3 refuses an upload without Content-Length.
+func TestS3SendsTheLengthOfAnEmptyFile(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "A")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "hush")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Content-Length") != "0" || r.Header.Get("Content-MD5") == "" {
+			w.WriteHeader(http.StatusLengthRequired)
+		}
+	}))
+	defer server.Close()
+	settings := settingsFor(&seaweed.Server{Bucket: "b-1"}, server.URL)
+	settings.S3.Login = Login{From: LoginEnvironment}
+	if _, err := openWith(t, settings).Write(t.Context(), "empty", strings.NewReader(""), 0); err != nil {
+		t.Error(err)
+	}
+}
