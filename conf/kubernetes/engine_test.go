@@ -28,7 +28,7 @@ type engine struct {
 func newEngine(t *testing.T, programs ...string) *engine {
 	t.Helper()
 	if os.Getenv(envImage) == "" {
-		t.Skip("run `make image-test`")
+		t.Skip("it needs a built image and root: run `make image-test`")
 	}
 	for _, program := range programs {
 		testenv.Program(t, program)

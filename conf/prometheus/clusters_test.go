@@ -123,7 +123,7 @@ func clauseKeepsCluster(tokens []string) bool {
 	return !slices.ContainsFunc(clusterLabels, func(label string) bool { return slices.Contains(listed, label) != includes })
 }
 
-// arguments splits the parenthesized list that the tokens begin with, and returns the tokens after it.
+// arguments splits the parenthesized list that the tokens begin with, and returns the rest.
 func arguments(tokens []string) (args, rest []string) {
 	depth, start := 0, 1
 	for i, token := range tokens {

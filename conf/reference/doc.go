@@ -30,7 +30,7 @@ func CheckGenerated(t testing.TB, path, want string) {
 	CheckFile(t, path, string(text), head+begin+want+end+tail)
 }
 
-// CheckFile fails if the text that a file has is not the wanted one, or with -update-docs writes it.
+// CheckFile fails if a file's text is not the wanted one, or with -update-docs writes it.
 func CheckFile(t testing.TB, path, have, want string) {
 	t.Helper()
 	switch {

@@ -19,7 +19,8 @@ type Hold struct {
 	point   holdpoint.Point
 }
 
-// Hold sets a hold. It ends the test as testenv.Missing does if a development build has no hold points.
+// Hold sets a hold. Without hold points, it skips the test on a release build, and otherwise ends
+// it as testenv.Missing does.
 func (c *Cluster) Hold(point holdpoint.Point) Hold {
 	c.t.Helper()
 	build, err := buildinfo.ReadFile(onebox.Program(c.t, "shard/pegasus-replica"))

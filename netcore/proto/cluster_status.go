@@ -81,7 +81,7 @@ type NodeStatusReport struct {
 // time, so they are the same on all servers.
 const UsagePeriodSeconds = 15
 
-// NodeUsage is what a node served in one period. It has no running totals that a restart would reset.
+// NodeUsage is what a node served in one period. It has no totals that a restart would reset.
 type NodeUsage struct {
 	Period int64        `thrift:"1"` // its start in Unix seconds, divided by UsagePeriodSeconds
 	Tables []TableUsage `thrift:"2"`

@@ -341,7 +341,7 @@ func TestServersThatStopTogetherReturnToService(t *testing.T) {
 	})
 }
 
-// A balance postpones handovers to servers that have just restarted, and the copies that build on them.
+// A balance postpones handovers to servers that have just restarted, and the copies after them.
 func TestBalanceAfterARollingRestartAndScalingOut(t *testing.T) {
 	withNamedTables(t, simcluster.Options{ReplicaCount: 5}, func(s namedTables) {
 		for _, added := range s.Replicas[3:] {
