@@ -22,6 +22,13 @@ const (
 	ReservedKey = "ERR this key or hash tag is reserved"
 )
 
+// leavesHashTag is the error of a request for one hash key that has met another.
+const leavesHashTag = "ERR the request uses keys of other hash tags, and must be sent with CrossTag; it had no effect"
+
+// NeedsCrossTag reports whether a reply says that the request has had no effect, and must be sent
+// again with proto.RedisRequest.CrossTag.
+func NeedsCrossTag(reply []byte) bool { return string(reply) == "-"+leavesHashTag+"\r\n" }
+
 // WholeTableError returns the error for a command on the whole table in a transaction or script.
 func (c *Command) WholeTableError() string {
 	return "ERR " + strings.ToUpper(strings.Replace(c.Name, flushKeys, "flushdb", 1)) + " in a transaction or script" + NeedsSingle
@@ -66,7 +73,9 @@ func (w *Work) confineScript(cmd *Command, words [][]byte, p *Placement) {
 		return
 	}
 	cmd.EachUsedKey(words, func(key []byte) {
-		if !w.mayUse(key) {
+		if !w.mayUse(key) && !w.CrossTag {
+			w.abort(leavesHashTag)
+		} else if !w.mayUse(key) {
 			w.abort("ERR the script must declare the key " + strconv.Quote(string(key[:min(len(key), maxQuotedKey)])) +
 				" or one with its hash tag" + orSingle + "; it had no effect")
 		}

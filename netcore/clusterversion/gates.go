@@ -172,6 +172,10 @@ const (
 	AnnouncedRedisAddresses = v6
 	// SpreadLayout gates tables with `redis.layout=spread`, and their commands across hash tags.
 	SpreadLayout = v7
+	// FurtherLocks gates, in the spread layout, undeclared keys of other hash tags in scripts and
+	// `SORT` patterns, and `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY` and `FLUSHDB` in scripts and
+	// transactions.
+	FurtherLocks = v8
 	// InvalidationBarriers gates the delivery of cache invalidations before a popped element.
 	InvalidationBarriers = v7
 	// ResumedScans gates `SCAN` cursors that notice a merge or a change of the layout. Without it,

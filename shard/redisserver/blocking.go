@@ -35,7 +35,7 @@ const (
 func blockPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		b, all := newBlockingSpec(cmd, queue)
-		if b.keys = all[2:]; !cmd.placement.Spread && len(b.keys) > 1 {
+		if b.keys = all[2:]; (!cmd.placement.Spread || c.db.layout.Spread) && len(b.keys) > 1 {
 			b.firstAttempt = all
 		}
 		b.attemptFor = func(key []byte) [][]byte { return [][]byte{all[1], key} }

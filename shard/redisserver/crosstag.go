@@ -3,7 +3,6 @@ package redisserver
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
@@ -171,9 +170,6 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 	tags := &c.currentTags
 	tags.reset()
 	if cmd.mayBlock { // it runs exclusively
-		if cmd.placement.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
-			return verdict("ERR " + strings.ToUpper(cmd.Name) + " that blocks on keys of several hash tags" + redis.NeedsSingle)
-		}
 		return proceed
 	}
 	consumerMayWait := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
