@@ -66,6 +66,8 @@ func (p *Partition) Admits(a *Access) bool {
 		return false
 	case a.usesWholePartition():
 		return p.locks.wholePartition.admits(true) || plantedbug.Is(UnknownKeysIgnoreLocks)
+	case len(p.wholeBranches) > 0 && !a.NoKeys && !plantedbug.Is(WritesIgnoreWholeLock):
+		return false
 	}
 	return p.locks.admits(a.Locks) || plantedbug.Is(WritesIgnoreLocks)
 }
@@ -77,11 +79,15 @@ func (p *Partition) branchesBlockingRead(a *Access) (list []*branch) {
 			list = append(list, b)
 		}
 	}
+	others := p.wholeBranches
 	if a.usesWholePartition() {
-		for _, b := range p.branchList {
-			if b.blocksReads() {
-				list = append(list, b)
-			}
+		others = p.branchList
+	} else if a.NoKeys || plantedbug.Is(ReadsIgnoreWholeLock) {
+		others = nil
+	}
+	for _, b := range others {
+		if b.blocksReads() {
+			list = append(list, b)
 		}
 	}
 	return slices.DeleteFunc(list, func(b *branch) bool { return b.inDoubt && a.Needs != nil && !a.Needs(b.effects) })
@@ -123,7 +129,7 @@ func takeAll[T any](list *[]T) (taken []T) {
 // caller's own locks. A write that avoids them needs no other admission. ok is false if there are
 // more than a limit, or if they are not known yet.
 func (p *Partition) LockedHashes(own []Lock, limit int) (hashes []uint64, ok bool) {
-	if p.state != stateServing || len(p.locks.byHash) > limit {
+	if p.state != stateServing || len(p.locks.byHash) > limit || len(p.wholeBranches) > 0 {
 		return nil, false
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.locks.byHash)), func(hash uint64) bool {
@@ -153,8 +159,8 @@ func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 		}
 	default:
 		p.locks.enqueue(&w.claim, a.Locks)
-		if whole {
-			w.claim.join(&p.locks.wholePartition, true)
+		if !a.NoKeys {
+			w.claim.join(&p.locks.wholePartition, whole)
 		}
 		if a.Client != 0 {
 			w.claim.join(p.locks.queueOf(p.locks.byClient, a.Client), a.Follows)

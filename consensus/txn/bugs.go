@@ -53,6 +53,20 @@ const (
 	LateReadsIgnoreExpiry Bug = "late-reads-ignore-expiry"
 	// KeepReservations breaks the rule that a reservation ends by itself.
 	KeepReservations Bug = "keep-reservations"
+	// WaitForFurtherLocks breaks the rule that a lock out of order does not wait.
+	WaitForFurtherLocks Bug = "wait-for-further-locks"
+	// IgnoreFurtherConflict breaks the rule that a further lock that is taken ends the attempt.
+	IgnoreFurtherConflict Bug = "ignore-further-conflict"
+	// FurtherLocksInMemory breaks the rule that an intent has the further locks too.
+	FurtherLocksInMemory Bug = "further-locks-in-memory"
+	// LockAfterExpiry breaks the rule that all locks precede the expiry of a record found alive.
+	LockAfterExpiry Bug = "lock-after-expiry"
+	// WritesIgnoreWholeLock breaks the rule that a write waits for the lock of its whole partition.
+	WritesIgnoreWholeLock Bug = "writes-ignore-whole-lock"
+	// ReadsIgnoreWholeLock breaks the rule that a read waits for an intent with that lock.
+	ReadsIgnoreWholeLock Bug = "reads-ignore-whole-lock"
+	// ForgetWholeLock breaks the rule that a new primary takes that lock again for its intent.
+	ForgetWholeLock Bug = "forget-whole-lock"
 	// AbortRunning breaks the rule that a running attempt is not reported as aborted.
 	AbortRunning Bug = "abort-running"
 	// AbortAfterDecision breaks the rule that a closing home aborts no attempt that it is deciding.
@@ -98,5 +112,6 @@ var Bugs = []Bug{
 	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
 	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps, LockWithoutLease, ProbeFindsIntent, KeepLateGrants,
 	OvertakeInOneOfSeveral, IgnoreSkewedTimestamps, OutliveClient, CommitAfterExpiry, UnguardedHome,
-	LateReadsIgnoreExpiry, KeepReservations,
+	LateReadsIgnoreExpiry, KeepReservations, WaitForFurtherLocks, IgnoreFurtherConflict, FurtherLocksInMemory, LockAfterExpiry,
+	WritesIgnoreWholeLock, ReadsIgnoreWholeLock, ForgetWholeLock,
 }

@@ -27,7 +27,7 @@ type Options struct {
 	Deadline int64
 	// MaxResults bounds the bytes that it reads between two evaluations; 0: no limit.
 	MaxResults int
-	// Extended says that all servers know guarded locks and reservations.
+	// Extended says that all servers know reservations, and guarded, further and whole locks.
 	Extended    bool
 	Reservation Reservation
 }
@@ -57,14 +57,15 @@ type coordinator struct {
 // message of one attempt cannot disturb the next. endAttempt releases its locks and its memory.
 type attempt struct {
 	id    ID
-	parts []Part // parts is in lock order, and nil until Divide has finished.
+	parts []Part // parts has those of Divide in lock order, and then those that Evaluate has added.
 	home  *Part  // home points into parts.
 	// pendingRequests counts the requests of the current round that have not succeeded, plus one
 	// while sendRound is sending them.
 	pendingRequests int
 	checkedAt       int64 // checkedAt is the Host.Now value when they were last sent or probed.
-	hasAllLocks     bool
-	resultBytes     int // resultBytes is the memory reserved for the next evaluation's results.
+	hasAllLocks     bool  // It has the locks of Divide.
+	hasFurtherLocks bool  // It has requested others since.
+	resultBytes     int   // resultBytes is the memory reserved for the next evaluation's results.
 }
 
 // Begin starts a transaction.
@@ -100,7 +101,7 @@ func (c *coordinator) startAttempt() {
 			return
 		}
 		slices.SortFunc(parts, func(x, y Part) int { return cmp.Compare(x.Range.lockOrder(), y.Range.lockOrder()) })
-		home := slices.IndexFunc(parts, func(part Part) bool { return part.Range == p.ownRange })
+		home := c.homeIndex(parts)
 		if home < 0 {
 			c.fail(proto.ErrParentPartitionMisused)
 			return
@@ -108,6 +109,10 @@ func (c *coordinator) startAttempt() {
 		a.parts, a.home = parts, &parts[home]
 		c.lockFrom(a, 0)
 	})
+}
+
+func (c *coordinator) homeIndex(parts []Part) int {
+	return slices.IndexFunc(parts, func(part Part) bool { return part.Range == c.p.ownRange })
 }
 
 // endIfAbandoned ends a transaction whose client has left while it lacked a lock. That client may
@@ -143,35 +148,48 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	if a.home.Range.lockOrder() >= rest[0].Range.lockOrder() {
 		remote--
 	}
-	now := c.p.host.Now()
-	wait, age := time.Duration(max(c.Deadline-now, 1)), c.Age+time.Duration(now-c.beganAt)
+	wait := time.Duration(max(c.Deadline-c.p.host.Now(), 1))
 	if c.locksOneByOne || remote <= 1 || &rest[0] == a.home {
 		rest = rest[:1]
 	} else if !plantedbug.Is(WaitOutOfOrder) {
 		rest, wait = rest[:min(len(rest), MaxLockRound)], 0
 	}
 	c.sendRound(a, rest, func(part *Part) *Request {
-		return &Request{
-			Kind: KindLock, Count: part.Range.Count, Home: c.p.ownRange.Index, Locks: part.Locks, Wait: wait, Age: age, Payload: part.Reads,
-			Guard: c.guardsLocks, Reservation: c.Reservation,
-		}
+		return c.lockRequest(part.Range, part.Locks, part.Reads, wait)
 	}, func() { c.lockFrom(a, from+len(rest)) })
+}
+
+func (c *coordinator) lockRequest(r Range, locks []Lock, reads []byte, wait time.Duration) *Request {
+	return &Request{
+		Kind: KindLock, Count: r.Count, Home: c.p.ownRange.Index, Locks: locks, Wait: wait, Age: c.Age + time.Duration(c.p.host.Now()-c.beganAt),
+		Payload: reads, Guard: c.guardsLocks, Reservation: c.Reservation,
+	}
 }
 
 // evaluate follows the locks, and each round of further reads.
 func (c *coordinator) evaluate(a *attempt) {
-	c.t.Evaluate(a.parts, func() {
+	c.t.Evaluate(a.parts, func(added ...Part) {
 		c.releaseResults(a)
+		if c.attempt != a {
+			return
+		}
+		if len(added) > 0 {
+			a.parts = append(a.parts, added...)
+			a.home = &a.parts[c.homeIndex(a.parts)]
+		}
+		readsMore := slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.More) > 0 })
 		switch {
-		case c.attempt != a:
-		case slices.ContainsFunc(a.parts, func(part Part) bool { return part.Stale }):
+		case slices.ContainsFunc(a.parts, func(part Part) bool { return part.Stale }), len(added) > MaxLockRound,
+			!readsMore && c.expiredDuringLocking(a):
 			c.restart(0)
-		case !slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.More) > 0 }):
+		case !readsMore:
 			c.prepare(a)
 		case c.p.host.Now() >= c.Deadline:
 			c.fail(proto.ErrBusy)
+		case len(added) > 0 && !c.p.host.Leased(): // as in lockFrom
+			c.restart(c.backoff)
 		default:
-			c.sendRound(a, a.parts, furtherReadRequest, func() { c.evaluate(a) })
+			c.sendRound(a, a.parts, c.furtherRequest, func() { c.evaluate(a) })
 		}
 	})
 }
@@ -195,13 +213,21 @@ func (c *coordinator) releaseResults(a *attempt) {
 	a.resultBytes = 0
 }
 
-func furtherReadRequest(part *Part) *Request {
-	reads := part.More
-	part.More, part.Result = nil, nil
-	if len(reads) == 0 {
+// furtherRequest returns the request for Part.More, or nil. Its locks do not wait, because they are
+// out of order.
+func (c *coordinator) furtherRequest(part *Part) *Request {
+	reads, locks := part.More, part.MoreLocks
+	part.More, part.MoreLocks, part.Result = nil, nil, nil
+	c.attempt.hasFurtherLocks = c.attempt.hasFurtherLocks || len(locks) > 0
+	switch {
+	case len(reads) == 0:
 		return nil
+	case part.token != 0:
+		return &Request{Kind: KindRead, Token: part.token, Locks: locks, Payload: reads}
+	case plantedbug.Is(WaitForFurtherLocks):
+		return c.lockRequest(part.Range, locks, reads, time.Duration(c.Deadline-c.p.host.Now()))
 	}
-	return &Request{Kind: KindRead, Token: part.token, Payload: reads}
+	return c.lockRequest(part.Range, locks, reads, 0)
 }
 
 // sendRound sends each part its request, unless that is nil, and calls then if all of them succeed.

@@ -49,8 +49,8 @@ func (x *wideTransaction) Divide(l Layout, done func([]Part)) {
 	done(parts)
 }
 
-func (x *wideTransaction) Evaluate([]Part, func()) { x.evaluated = true }
-func (x *wideTransaction) Fail(code proto.ErrCode) { x.failure = code }
+func (x *wideTransaction) Evaluate([]Part, func(...Part)) { x.evaluated = true }
+func (x *wideTransaction) Fail(code proto.ErrCode)        { x.failure = code }
 
 func TestWideTransactionLocksInRounds(t *testing.T) {
 	const count = 8 * MaxLockRound

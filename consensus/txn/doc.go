@@ -8,7 +8,7 @@
 //
 //  1. Lock. Each partition locks its hashes in memory, and returns a token and the records that the
 //     transaction reads, once its earlier writes of them are committed.
-//  2. Evaluate, at the home. It may ask for further records under the locks.
+//  2. Evaluate, at the home. It may ask for further records under the locks, and for further locks.
 //  3. Prepare. Every other partition replicates an intent: its locks, its effects and the home.
 //  4. Decide. One mutation at the home has its own effects, the client's receipt and the decision,
 //     which lists the participants. The transaction takes effect when that mutation commits.
@@ -20,6 +20,7 @@
 //
 // Locks are granted in the order of arrival, except that a transaction may pass younger ones. A
 // coordinator waits for a lock only while it holds none in a later partition, so nothing deadlocks.
+// A further lock never waits: if it is taken, the next attempt requests it with the others.
 // Other writes queue with the locks. Other reads wait only for intents, because no transaction is
 // decided before it has all of them.
 // Expiry adds a rule to that (expiry.go), and a client may keep its locks briefly (reservation.go).

@@ -13,6 +13,13 @@ var ErrMalformed = errors.New("malformed message or record of a transaction")
 
 const lockLen = 9
 
+// The modes of an encoded lock.
+const (
+	modeShared = iota
+	modeExclusive
+	modeWhole
+)
+
 func appendID(dst []byte, id ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Term), id.Serial)
 }
@@ -20,10 +27,13 @@ func appendID(dst []byte, id ID) []byte {
 func appendLocks(dst []byte, locks []Lock) []byte {
 	dst = varint.Append(dst, uint64(len(locks)))
 	for _, l := range locks {
-		dst = append(binary.BigEndian.AppendUint64(dst, l.Hash), 0)
-		if l.Write {
-			dst[len(dst)-1] = 1
+		mode := byte(modeShared)
+		if l.whole {
+			mode = modeWhole
+		} else if l.Write {
+			mode = modeExclusive
 		}
+		dst = append(binary.BigEndian.AppendUint64(dst, l.Hash), mode)
 	}
 	return dst
 }
@@ -58,7 +68,8 @@ func (d *decoder) locks() []Lock {
 	}
 	locks := make([]Lock, n)
 	for i := range locks {
-		locks[i] = Lock{Hash: d.fixed64(), Write: d.Byte() != 0}
+		hash, mode := d.fixed64(), d.Byte()
+		locks[i] = Lock{Hash: hash, Write: mode != modeShared, whole: mode == modeWhole}
 	}
 	return locks
 }

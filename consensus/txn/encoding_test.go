@@ -13,7 +13,7 @@ import (
 
 var (
 	sampleID      = ID{math.MaxUint64, 7}
-	sampleLocks   = []Lock{{4, true}, {math.MaxUint64, false}}
+	sampleLocks   = []Lock{{Hash: 4, Write: true}, {Hash: math.MaxUint64}}
 	sampleRequest = Request{
 		Kind: KindLock, ID: sampleID, Hash: 3, Timestamp: -1, Count: 8, Home: 5, Locks: sampleLocks, Wait: time.Minute,
 		Age: time.Second, Token: 9, Payload: []byte("reads"), Prepared: true,

@@ -15,6 +15,9 @@ import (
 // Usually that time is far enough away. The intents make reads wait, the home guards its own keys,
 // and it decides if the time has not come by then. Otherwise it starts again with locks that are
 // guarded from their grant on, so that records which keep expiring cannot starve a transaction.
+//
+// Further locks come after the time by which the evaluation judges expiry. Their records may have
+// been written by a client that has seen an expiry since, so such an attempt starts again.
 
 // guardDuration is how long a home guards all locks after an expiry has overtaken a transaction. On
 // busy keys, a second attempt for each transaction could otherwise exceed the clients' timeouts for
@@ -32,6 +35,16 @@ func (c *coordinator) lifetime() time.Duration {
 		return max(left, 1)
 	}
 	return 0
+}
+
+// expiredDuringLocking reports whether a record that an evaluated attempt has found alive may have
+// expired before its last lock was granted.
+func (c *coordinator) expiredDuringLocking(a *attempt) bool {
+	if !a.hasFurtherLocks || plantedbug.Is(LockAfterExpiry) {
+		return false
+	}
+	left, limited := c.t.Lifetime()
+	return limited && left <= 0
 }
 
 // precedesExpiry reports whether a prepared attempt may be decided.
@@ -79,6 +92,9 @@ func (p *Partition) noteOverdue(b *branch) {
 		if l.Write {
 			p.overdueUntil[bucketOf(l.Hash)] = now
 		}
+		for i := 0; l.whole && i < overdueBuckets; i++ {
+			p.overdueUntil[i] = now
+		}
 	}
 }
 
@@ -88,7 +104,8 @@ func (p *Partition) OverdueSince(hash uint64, since int64) bool {
 	if p.state != stateServing || p.openedAt > since {
 		return true
 	}
-	b := p.locks.exclusiveHolder(hash)
-	overdue := b != nil && b.isOverdue(p.host.Now()) || p.overdueUntil != nil && p.overdueUntil[bucketOf(hash)] >= since
+	isOverdue := func(b *branch) bool { return b != nil && b.isOverdue(p.host.Now()) }
+	overdue := isOverdue(p.locks.exclusiveHolder(hash)) || slices.ContainsFunc(p.wholeBranches, isOverdue) ||
+		p.overdueUntil != nil && p.overdueUntil[bucketOf(hash)] >= since
 	return overdue && !plantedbug.Is(LateReadsIgnoreExpiry)
 }

@@ -122,12 +122,12 @@ func (w *table) begin(x *transfer, o Options) *transfer {
 func (x *transfer) Divide(l Layout, done func([]Part)) {
 	parts := []Part{{Range: l.RangeOf(0), Reads: []byte{1}}, {Range: l.RangeOf(1), Reads: []byte{1}}}
 	for _, hash := range x.hashes {
-		parts[hash%2].Locks = append(parts[hash%2].Locks, Lock{hash, true})
+		parts[hash%2].Locks = append(parts[hash%2].Locks, Lock{Hash: hash, Write: true})
 	}
 	done(parts)
 }
 
-func (x *transfer) Evaluate(parts []Part, done func()) {
+func (x *transfer) Evaluate(parts []Part, done func(...Part)) {
 	x.evaluations++
 	for i := 0; i < len(parts) && !x.writesNothing; i++ {
 		parts[i].Writes = []byte{byte(x.hashes[len(x.hashes)-1])}
@@ -222,7 +222,7 @@ func TestIntentInDoubtHoldsOnlyTheRequestsThatNeedIt(t *testing.T) {
 	needs, other, whole := w.request(walk(1)), w.request(walk(3)), w.request(&Access{})
 	w.wantVerdict(t, other, Proceed)
 	w.wantVerdict(t, whole, GiveUp) // it would hold back all transactions
-	for _, a := range []*Access{walk(3), {NoKeys: true}, {NoKeys: true, Read: true}, {Locks: []Lock{{3, true}}}} {
+	for _, a := range []*Access{walk(3), {NoKeys: true}, {NoKeys: true, Read: true}, {Locks: []Lock{{Hash: 3, Write: true}}}} {
 		if !w.parts[1].Admits(a) {
 			t.Errorf("%+v must wait", a)
 		}
@@ -330,7 +330,7 @@ func TestReservationEndsByItself(t *testing.T) {
 		reserve = func() {
 			w.begin(&transfer{hashes: []uint64{0, 1}, writesNothing: true, onEnd: func() {
 				if verdict == nil {
-					verdict = w.request(&Access{Locks: []Lock{{1, true}}})
+					verdict = w.request(&Access{Locks: []Lock{{Hash: 1, Write: true}}})
 				}
 				if tc.renews && *verdict == nil {
 					reserve()

@@ -92,9 +92,10 @@ type Transaction interface {
 	// transaction. The home must be among them.
 	Divide(l Layout, done func([]Part))
 	// Evaluate computes the reply and the Writes of the parts from their Results. If it sets More
-	// in any part instead, it is called again once those parts have new Results. An attempt that
-	// ends meanwhile is followed by Divide, Reject or Fail.
-	Evaluate(parts []Part, done func())
+	// in any part instead, it is called again once those parts have new Results. It may then add
+	// parts with More and MoreLocks for other ranges. An attempt that ends meanwhile is followed by
+	// Divide, Reject or Fail.
+	Evaluate(parts []Part, done func(added ...Part))
 	// Reject replaces the reply by the failure in a response with Failed, Skewed or Oversized.
 	Reject(r *Response)
 	// Lifetime returns the time from now until the first record expires that the last evaluation
@@ -109,10 +110,14 @@ type Transaction interface {
 // Part is the share of one partition in a transaction.
 type Part struct {
 	Range Range
-	// Locks has each hash once. It covers the writes of every possible evaluation.
-	Locks  []Lock
-	Reads  []byte
-	More   []byte // further reads under the locks
+	// Locks has each hash once. With all MoreLocks, it covers the reads and writes of the part.
+	Locks []Lock
+	Reads []byte
+	More  []byte // further reads under the locks
+	// MoreLocks are further locks for More, and need Options.Extended. If one is taken, the attempt
+	// ends, and the next Divide should put it into Locks.
+	MoreLocks []Lock
+
 	Result []byte
 	Writes []byte
 	Stale  bool // the evaluation cannot use its Results, and needs another attempt

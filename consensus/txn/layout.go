@@ -46,6 +46,22 @@ func (l Layout) RangeOf(hash uint64) Range {
 	return Range{index, l.ownRange.Count}
 }
 
+// Ranges returns the ranges of all hashes.
+func (l Layout) Ranges() (all []Range) {
+	count := l.ownRange.Count
+	for _, other := range l.counts {
+		count = max(count, other)
+	}
+	seen := map[Range]bool{}
+	for hash := range uint64(count) {
+		r := l.RangeOf(hash)
+		if !seen[r] {
+			seen[r], all = true, append(all, r)
+		}
+	}
+	return all
+}
+
 // snapshot returns a copy that stays unchanged, so that any goroutine may read it.
 func (l *Layout) snapshot() Layout {
 	l.isShared = true

@@ -13,7 +13,8 @@ import (
 type lockTable struct {
 	byHash   map[uint64]*queue
 	byClient map[uint64]*queue // byClient keeps the waiting writes of each client in order.
-	// wholePartition is shared by all transactions, and exclusive for a write of unknown keys.
+	// wholePartition is exclusive for WholePartition and for a write of unknown keys. All other
+	// transactions and waiting writes share it.
 	wholePartition queue
 
 	freeQueues  []*queue

@@ -16,7 +16,12 @@ type ID struct{ Term, Serial uint64 }
 type Lock struct {
 	Hash  uint64
 	Write bool // exclusive
+	whole bool
 }
+
+// WholePartition locks all hashes exclusively. It is the only lock of its Part, and needs
+// Options.Extended and no Reservation.
+var WholePartition = Lock{Write: true, whole: true}
 
 // ByHash orders locks.
 func ByHash(a, b Lock) int { return cmp.Compare(a.Hash, b.Hash) }
@@ -51,7 +56,7 @@ const (
 	KindProbe
 	// KindQuery asks for the outcome.
 	KindQuery
-	// KindRead reads more under locks that are intact.
+	// KindRead reads more under locks that are intact, and adds further locks without waiting.
 	KindRead
 )
 
@@ -64,7 +69,7 @@ type Request struct {
 
 	Count int32         // Lock: the partition count that the sender assumes
 	Home  int32         // Lock: the index of the sender
-	Locks []Lock        // Lock
+	Locks []Lock        // Lock, Read
 	Wait  time.Duration // Lock: how long it may wait; 0: not at all
 	Age   time.Duration // Lock: how long its client has waited
 
@@ -86,7 +91,7 @@ const (
 	// Retry means that the request was not carried out, for a passing reason.
 	Retry Status = iota
 	OK
-	// Conflict answers a Lock that may not wait.
+	// Conflict answers a request whose locks may not wait. The partition keeps none of the attempt.
 	Conflict
 	// Misrouted answers a Lock with a wrong count.
 	Misrouted

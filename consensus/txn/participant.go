@@ -20,7 +20,10 @@ type branch struct {
 	// name it. It is 0 until the first reads are complete, and for a loaded intent.
 	token uint64
 	claim claim
-	locks []Lock
+	// otherClaims are granted, and hold its further locks and those of the reservations that it has
+	// taken over.
+	otherClaims []*claim
+	locks       []Lock
 	// isGuarded makes reads wait for the exclusive locks although there is no intent. It is set by
 	// Request.Guard, or at the home before a decision that an expiry could overtake.
 	isGuarded   bool
@@ -75,6 +78,8 @@ func (b *branch) blocksReads() bool {
 	return b.mayWrite() || b.isGuarded && (b.stage == stageReading || b.stage == stageLocked)
 }
 
+func isWhole(locks []Lock) bool { return len(locks) > 0 && locks[0].whole }
+
 func (b *branch) doubt(now int64) Doubt {
 	return Doubt{Partition: b.home, Age: time.Duration(now - max(b.createdAt, b.preparedAt)), Effects: b.effects}
 }
@@ -107,8 +112,12 @@ func (p *Partition) addBranch(id ID, home int32) *branch {
 
 func (p *Partition) enqueueClaim(b *branch) {
 	b.claim.branch = b
-	p.locks.enqueue(&b.claim, b.locks)
-	b.claim.join(&p.locks.wholePartition, false)
+	locks, whole := b.locks, isWhole(b.locks)
+	if whole {
+		locks, p.wholeBranches = nil, append(p.wholeBranches, b)
+	}
+	p.locks.enqueue(&b.claim, locks)
+	b.claim.join(&p.locks.wholePartition, whole)
 }
 
 func (p *Partition) refusalResponse(code proto.ErrCode) *Response {
@@ -144,12 +153,12 @@ func (p *Partition) handleLock(r *Request, respond func(*Response)) {
 		return
 	}
 	bytes := len(r.Payload) + LockBytes*len(r.Locks)
-	if len(p.branches) >= MaxActive || !p.host.Reserve(bytes) {
+	if len(p.branches) >= MaxActive || p.wouldStall(r.Locks) || !p.host.Reserve(bytes) {
 		respond(p.refusalResponse(proto.ErrBusy))
 		return
 	}
 	b := p.addBranch(r.ID, r.Home)
-	b.locks, b.respond, b.memoryBytes, b.lockDeadline = r.Locks, respond, bytes, b.createdAt+int64(r.Wait)
+	b.locks, b.respond, b.memoryBytes, b.lockDeadline = slices.Clip(r.Locks), respond, bytes, b.createdAt+int64(r.Wait)
 	b.isLocal = r.ID.Term == p.lastID.Term
 	b.claim.clientBeganAt, b.isGuarded, b.reservation.Reservation = b.createdAt-int64(r.Age), r.Guard, r.Reservation
 	if b.isGuarded { // its lifetime is unknown until the prepare
@@ -177,9 +186,12 @@ func (p *Partition) handleLock(r *Request, respond func(*Response)) {
 	}
 }
 
+// wouldStall reports whether waiting for some locks would hold back all writes during an outage.
+func (p *Partition) wouldStall(locks []Lock) bool { return isWhole(locks) && p.inDoubtCount > 0 }
+
 // failsOnConflict counts a request for locks that are taken, and reports whether it must not wait.
 func (p *Partition) failsOnConflict(r *Request) bool {
-	if p.locks.admits(r.Locks) && p.locks.wholePartition.admits(false) {
+	if p.locks.admits(r.Locks) && p.locks.wholePartition.admits(isWhole(r.Locks)) {
 		return false
 	}
 	p.stats.Conflicts++
@@ -226,7 +238,7 @@ func (p *Partition) executeReads(b *branch, reads []byte) {
 func (p *Partition) releaseBranch(b *branch, r *Response) {
 	p.removeBranch(b)
 	p.unblockReads(b)
-	for _, c := range b.reservation.inheritedClaims {
+	for _, c := range b.otherClaims {
 		p.locks.release(c)
 	}
 	p.locks.release(&b.claim)
@@ -246,6 +258,9 @@ func (p *Partition) removeBranch(b *branch) {
 	}
 	if b.inDoubt {
 		p.inDoubtCount--
+	}
+	if isWhole(b.locks) {
+		p.wholeBranches = slices.DeleteFunc(p.wholeBranches, func(other *branch) bool { return other == b })
 	}
 	p.blockers--
 	p.host.Reserve(-b.memoryBytes)
@@ -273,7 +288,32 @@ func (p *Partition) handleRead(r *Request, respond func(*Response)) {
 		return
 	}
 	b.respond = respond
+	if refusal := p.addLocks(b, r.Locks); refusal != nil {
+		p.releaseBranch(b, refusal)
+		return
+	}
 	p.executeReads(b, r.Payload)
+}
+
+// addLocks gives a branch further locks at once, or returns the reason why it cannot.
+func (p *Partition) addLocks(b *branch, locks []Lock) (refusal *Response) {
+	if len(locks) == 0 {
+		return nil
+	}
+	if !p.host.Reserve(LockBytes * len(locks)) {
+		return p.refusalResponse(proto.ErrBusy)
+	}
+	b.memoryBytes += LockBytes * len(locks)
+	c := &claim{branch: b}
+	if !p.locks.extend(c, locks, b) && !plantedbug.Is(IgnoreFurtherConflict) {
+		p.stats.Conflicts++
+		return p.response(Conflict)
+	}
+	b.otherClaims = append(b.otherClaims, c)
+	if !plantedbug.Is(FurtherLocksInMemory) {
+		b.locks = append(b.locks, locks...)
+	}
+	return nil
 }
 
 func (p *Partition) handleConfirm(r *Request) Status {
@@ -306,6 +346,9 @@ func (p *Partition) handlePrepare(r *Request, respond func(*Response)) {
 	}
 	b.stage, b.preparedAt, b.memoryBytes = stagePreparing, p.host.Now(), b.memoryBytes+2*len(r.Payload)
 	b.setLifetime(r.Lifetime)
+	if len(b.otherClaims) > 0 { // a repeated request adds its locks again
+		b.locks = Distinct(slices.Clone(b.locks))
+	}
 	s := &Step{Kind: Prepare, Payload: r.Payload, Records: p.slots.allocate(encodeIntentHeader(b.id, b.home, b.locks))}
 	p.execute(s, func(o Outcome) {
 		p.slots.finishAllocation(s.Records, o == Executed)
@@ -374,7 +417,7 @@ func (p *Partition) resolveIntent(b *branch, commit bool) {
 // checkBranch asks the home about a branch that has lasted for a while. That includes the queued
 // ones: otherwise those of a dead home would each hold the lock for a further interval.
 func (p *Partition) checkBranch(b *branch, now int64) {
-	if b.stage == stageQueued && now >= b.lockDeadline && p.state != stateClosed {
+	if b.stage == stageQueued && (now >= b.lockDeadline || p.wouldStall(b.locks)) && p.state != stateClosed {
 		p.stats.Timeouts++
 		p.countWait(b.createdAt)
 		p.releaseBranch(b, nil)

@@ -56,6 +56,8 @@ type Partition struct {
 	decisions map[ID]*decision
 	// reservations holds the branches in stageReserved, by Reservation.ID.
 	reservations map[uint64]*branch
+	// wholeBranches holds the branches that have or await WholePartition.
+	wholeBranches []*branch
 
 	// The lists give the tick a reproducible order. It removes the entries that have ended.
 	branchList   []*branch
@@ -155,7 +157,9 @@ func (p *Partition) recoverRecords(records []Record) {
 			intents = append(intents, b)
 		}
 		b.deletions, b.effects = append(b.deletions, Record{Slot: record.Slot}), append(b.effects, r.effects...)
-		b.locks = append(b.locks, slices.DeleteFunc(r.locks, func(l Lock) bool { return !p.ownRange.Contains(l.Hash) })...)
+		b.locks = append(b.locks, slices.DeleteFunc(r.locks, func(l Lock) bool {
+			return !l.whole && !p.ownRange.Contains(l.Hash) || l.whole && plantedbug.Is(ForgetWholeLock)
+		})...)
 	}
 	for _, b := range intents {
 		p.enqueueClaim(b)

@@ -68,7 +68,7 @@ func Narrow(content []byte, keep func(hash uint64) bool, filter func(effects []b
 	if err != nil || r.mark == markDecision {
 		return content, err
 	}
-	locks := slices.DeleteFunc(r.locks, func(l Lock) bool { return !keep(l.Hash) })
+	locks := slices.DeleteFunc(r.locks, func(l Lock) bool { return !l.whole && !keep(l.Hash) })
 	return append(encodeIntentHeader(r.id, r.home, locks), filter(r.effects)...), nil
 }
 

@@ -32,7 +32,6 @@ type reservationState struct {
 	// expiresAt ends the reservation, and a renewal cannot move it past maxExpiresAt. Both are
 	// Host.Now values, and 0 before the locks are first reserved.
 	expiresAt, maxExpiresAt int64
-	inheritedClaims         []*claim // These are the claims of the branches that it has taken over.
 }
 
 // reserveOrRelease ends a transaction without writes at a participant, and reserves its locks if it
@@ -70,11 +69,11 @@ func (p *Partition) takeOverReservation(b *branch) bool {
 		return false
 	}
 	r := &b.reservation
-	r.expiresAt, r.maxExpiresAt, r.inheritedClaims = old.reservation.expiresAt, old.reservation.maxExpiresAt, old.reservation.inheritedClaims
+	r.expiresAt, r.maxExpiresAt, b.otherClaims = old.reservation.expiresAt, old.reservation.maxExpiresAt, old.otherClaims
 	if len(old.claim.entries) > 0 {
-		r.inheritedClaims = append(r.inheritedClaims, &old.claim)
+		b.otherClaims = append(b.otherClaims, &old.claim)
 	}
-	for _, c := range r.inheritedClaims {
+	for _, c := range b.otherClaims {
 		c.branch = b
 	}
 	b.claim.branch, b.locks, b.memoryBytes = b, Distinct(slices.Concat(b.locks, old.locks)), b.memoryBytes+old.memoryBytes

@@ -4,8 +4,9 @@
 //
 // Every value is a list of appends with a balance, so one history serves both workloads, bank and
 // list-append. Clients mix transactions with plain reads and writes of the same few keys. In a
-// third of the runs, transactions read some of their keys in further rounds under the locks. In
-// others, records expire at a fixed interval, or clients reserve their keys.
+// third of the runs, transactions read some of their keys in further rounds, often with further
+// locks, or lock whole partitions. In others, records expire at a fixed interval, or clients
+// reserve their keys.
 //
 // A run has no faults, isolated failovers, or a storm of all faults. Any run may split its table,
 // and restores copies of it. The checkers have these names:

@@ -36,6 +36,8 @@ type Options struct {
 	Partitions, Splits, Keys, Clients int
 	// MaxReadRounds is the greatest number of times that a transaction reads more under its locks.
 	MaxReadRounds int
+	// FurtherLocks has those reads take their locks, and some transactions lock whole partitions.
+	FurtherLocks bool
 
 	FaultDuration    int64 // Faults are injected for this long from the start.
 	MaxThinkTime     int64 // It bounds the pause of a client between operations.
@@ -81,6 +83,7 @@ func Draw(seed uint64) Options {
 	if o.ExpiryInterval != 0 { // otherwise a short interval starves all writes
 		o.Extended, o.LateReads = true, r.IntN(2) == 0
 	}
+	o.FurtherLocks = o.Extended && o.MaxReadRounds > 0 && r.IntN(4) > 0
 	if o.Partitions == 3 { // only a power of two can be split
 		o.Splits = 0
 	}

@@ -38,8 +38,8 @@ type Counts struct {
 	Requests, Commits, Failovers, Splits, Restores int
 	// RevivedTails counts failovers that brought back a tail which the previous primary lacked.
 	RevivedTails int
-	// FurtherReads counts the rounds of reads after the locks.
-	FurtherReads int
+	// FurtherReads counts the rounds of reads after the first, and FurtherLocks their locks.
+	FurtherReads, FurtherLocks int
 }
 
 // Result is the outcome of a run.

@@ -50,7 +50,7 @@ func runSeeds(t *testing.T, first uint64, keepGoing func(runs uint64) bool) (sum
 		sum = Counts{
 			sum.Requests + r.Requests, sum.Commits + r.Commits, sum.Failovers + r.Failovers,
 			sum.Splits + r.Splits, sum.Restores + r.Restores, sum.RevivedTails + r.RevivedTails,
-			sum.FurtherReads + r.FurtherReads,
+			sum.FurtherReads + r.FurtherReads, sum.FurtherLocks + r.FurtherLocks,
 		}
 	}
 	return sum
@@ -58,7 +58,7 @@ func runSeeds(t *testing.T, first uint64, keepGoing func(runs uint64) bool) (sum
 
 func TestFixedSeeds(t *testing.T) {
 	sum := runSeeds(t, 1, func(runs uint64) bool { return runs < testenv.Rounds[uint64](400) })
-	if min(sum.Commits, sum.Splits, sum.Restores, sum.RevivedTails, sum.FurtherReads) == 0 {
+	if min(sum.Commits, sum.Splits, sum.Restores, sum.RevivedTails, sum.FurtherReads, sum.FurtherLocks) == 0 {
 		t.Errorf("something never happened: %+v", sum)
 	}
 }

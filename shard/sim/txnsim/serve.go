@@ -1,6 +1,7 @@
 package txnsim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -147,32 +148,51 @@ type transaction struct {
 	p     *primary
 	began int64
 	reply reply
+	// knownHashes has the further locks that earlier attempts have requested.
+	knownHashes []uint64
 
 	// Divide resets the following fields for each attempt.
 	evaluated  bool
 	seen       []int32
 	laterReads [][]int32 // It holds the keys of each remaining round of reads.
+	layout     txn.Layout
+	laterLocks []txn.Lock // Each is requested with the first read of its hash.
+	fixedEpoch int32      // An attempt with further locks judges expiry at its first evaluation.
 }
 
 func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	var parts []txn.Part
-	for _, lock := range t.p.locksFor(t.op) {
-		own := l.RangeOf(lock.Hash)
-		i := slices.IndexFunc(parts, func(part txn.Part) bool { return part.Range == own })
-		if i < 0 {
-			i, parts = len(parts), append(parts, txn.Part{Range: own})
-		}
-		parts[i].Locks = append(parts[i].Locks, lock)
-	}
 	rounds := t.drawRounds()
+	t.layout, t.laterLocks, t.fixedEpoch = l, nil, 0
+	mayLockLater := t.p.o.FurtherLocks && t.op.reservation.ID == 0
+	if mayLockLater && t.p.oneIn(8) {
+		for _, r := range l.Ranges() {
+			parts = append(parts, txn.Part{Range: r, Locks: []txn.Lock{txn.WholePartition}})
+		}
+	} else {
+		for i, lock := range t.p.locksFor(t.op) {
+			if mayLockLater && i > 0 && t.isFirstReadLater(lock.Hash, rounds) && !slices.Contains(t.knownHashes, lock.Hash) {
+				t.laterLocks = append(t.laterLocks, lock)
+				continue
+			}
+			part := t.partOf(&parts, lock.Hash)
+			part.Locks = append(part.Locks, lock)
+		}
+	}
 	for _, key := range rounds[0] {
-		part := t.partOf(parts, key)
+		part := t.partOf(&parts, t.p.keyHashes[key])
 		part.Reads = encode(part.Reads, key)
 	}
 	t.evaluated = false
 	t.seen = make([]int32, len(t.op.reads))
 	t.laterReads = slices.DeleteFunc(rounds[1:], func(keys []int32) bool { return len(keys) == 0 })
 	t.callNowOrLater(func() { done(parts) })
+}
+
+// isFirstReadLater reports whether a hash is read, but not in the first round.
+func (t *transaction) isFirstReadLater(hash uint64, rounds [][]int32) bool {
+	hasHash := func(key int32) bool { return t.p.keyHashes[key] == hash }
+	return slices.ContainsFunc(t.op.reads, hasHash) && !slices.ContainsFunc(rounds[0], hasHash)
 }
 
 // drawRounds returns the keys to read with the locks, and those of each further round.
@@ -188,9 +208,12 @@ func (t *transaction) drawRounds() [][]int32 {
 	return rounds
 }
 
-func (t *transaction) Evaluate(parts []txn.Part, done func()) {
+func (t *transaction) Evaluate(parts []txn.Part, done func(...txn.Part)) {
 	if !t.evaluated && *t.clientLeft && t.p.Now()-t.began > abandonedAfter {
 		t.p.fail("abandoned", "%v has got its locks after its client has left", t.op)
+	}
+	if !t.evaluated && len(t.laterLocks) > 0 {
+		t.fixedEpoch = t.p.epochFor(t.op)
 	}
 	t.evaluated = true
 	seen := t.seen
@@ -200,21 +223,35 @@ func (t *transaction) Evaluate(parts []txn.Part, done func()) {
 		}
 	}
 	if len(t.laterReads) > 0 {
+		all := slices.Clone(parts)
 		for _, key := range t.laterReads[0] {
-			part := t.partOf(parts, key)
-			part.More = encode(part.More, key)
+			t.readMore(&all, key)
 		}
+		copy(parts, all)
 		t.laterReads = t.laterReads[1:]
 		t.p.counts.FurtherReads++
-		t.callNowOrLater(done)
+		t.callNowOrLater(func() { done(all[len(parts):]...) })
 		return
 	}
 	for w := range slices.Chunk(t.p.plannedWrites(t.op, seen), 3) {
-		part := t.partOf(parts, t.op.changes[w[1]].key)
+		part := t.partOf(&parts, t.p.keyHashes[t.op.changes[w[1]].key])
 		part.Writes = encode(part.Writes, w...)
 	}
-	t.reply = reply{succeeded, seen, t.p.epochFor(t.op)}
-	t.callNowOrLater(done)
+	t.reply = reply{succeeded, seen, cmp.Or(t.fixedEpoch, t.p.epochFor(t.op))}
+	t.callNowOrLater(func() { done() })
+}
+
+// readMore adds a key to the next round, with its lock if the attempt lacks that.
+func (t *transaction) readMore(parts *[]txn.Part, key int32) {
+	hash := t.p.keyHashes[key]
+	part := t.partOf(parts, hash)
+	part.More = encode(part.More, key)
+	i := slices.IndexFunc(t.laterLocks, func(l txn.Lock) bool { return l.Hash == hash })
+	if i >= 0 {
+		part.MoreLocks, t.knownHashes = append(part.MoreLocks, t.laterLocks[i]), append(t.knownHashes, hash)
+		t.laterLocks = slices.Delete(t.laterLocks, i, i+1)
+		t.p.counts.FurtherLocks++
+	}
 }
 
 func (t *transaction) Reject(*txn.Response) { t.reply = reply{outcome: failed} }
@@ -230,10 +267,14 @@ func (t *transaction) Abandoned() bool { return *t.clientLeft }
 
 func (t *transaction) Fail(proto.ErrCode) { t.answer(reply{outcome: refused}) }
 
-func (t *transaction) partOf(parts []txn.Part, key int32) *txn.Part {
-	return &parts[slices.IndexFunc(parts, func(part txn.Part) bool {
-		return slices.ContainsFunc(part.Locks, func(l txn.Lock) bool { return l.Hash == t.p.keyHashes[key] })
-	})]
+// partOf returns the part of a hash, and adds it if it is new.
+func (t *transaction) partOf(parts *[]txn.Part, hash uint64) *txn.Part {
+	own := t.layout.RangeOf(hash)
+	i := slices.IndexFunc(*parts, func(part txn.Part) bool { return part.Range == own })
+	if i < 0 {
+		i, *parts = len(*parts), append(*parts, txn.Part{Range: own})
+	}
+	return &(*parts)[i]
 }
 
 // callNowOrLater calls done now, or later as after the work of another goroutine.

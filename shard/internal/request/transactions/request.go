@@ -236,7 +236,7 @@ func (x *nativeTransaction) Divide(l txn.Layout, done func([]txn.Part)) {
 }
 
 // Evaluate implements txn.Transaction.
-func (x *nativeTransaction) Evaluate(parts []txn.Part, done func()) {
+func (x *nativeTransaction) Evaluate(parts []txn.Part, done func(...txn.Part)) {
 	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.primary.replica.Time()
 	bytes := 0
 	for i := range parts {
@@ -261,7 +261,7 @@ func (x *nativeTransaction) Evaluate(parts []txn.Part, done func()) {
 			part := index.partOf(proto.RawKeyHash(op.Key))
 			part.Writes = txnwire.Ops(part.Writes).Append(&op)
 		}
-	}, done)
+	}, func() { done() })
 }
 
 // setReads takes the records of all parts, and returns the earliest of their Records.LiveUntil.
