@@ -6,14 +6,14 @@ import (
 	"strings"
 
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/clusterversion"
 )
 
 // In the spread layout a request may use several hash keys. Its caller locks them, sets
-// Work.Locked, and gives the Work a store with the records of all their partitions. Everything that
-// cannot be locked beforehand is refused.
+// Work.Locked, and gives the Work a store with the records of all their partitions. That store
+// locks undeclared keys when they are read. A request for one hash key is stopped at such a key.
 
 const (
-	orSingle = ", or the table must have redis.layout=single"
 	// NeedsSingle ends the error for a command that the spread layout cannot execute.
 	NeedsSingle = " needs a table with redis.layout=single"
 	// EmptyKey is the error for a collection with the empty name.
@@ -53,33 +53,51 @@ func (c *Command) EachUsedKey(words [][]byte, visit func(key []byte)) {
 	}
 }
 
-// mayUse reports whether the request may read and write a key.
-func (w *Work) mayUse(name []byte) bool {
+// MayUseAnyKey reports whether a command can use keys that EachUsedKey does not visit.
+func (c *Command) MayUseAnyKey(words [][]byte) bool {
+	return c.Group == ScriptGroup || strings.HasPrefix(c.Name, "sort") && hasSortPattern(words)
+}
+
+// holds reports whether the request has the hash key of a key.
+func (w *Work) holds(name []byte) bool {
 	if w.CrossTag {
 		return w.Locked(keystore.HashKey(name))
 	}
 	return bytes.Equal(w.HashKeyOf(name), w.HashKey())
 }
 
+// mayUseAll reports whether the request may read and write every key of the table.
+func (w *Work) mayUseAll() bool {
+	return w.Env.RedisSingle || w.CrossTag && w.Env.Version >= clusterversion.FurtherLocks
+}
+
+// leaveHashTag aborts a request in the spread layout that needs further hash keys. An error that a
+// script could catch, or that came after its first writes, would leave half of it executed.
+func (w *Work) leaveHashTag(feature string) {
+	err := clusterversion.Require(w.Env.Version, clusterversion.FurtherLocks, feature)
+	if err != nil {
+		w.abort("ERR " + err.Error() + "; it had no effect")
+	} else {
+		w.abort(leavesHashTag)
+	}
+}
+
 // maxQuotedKey bounds a key in an error, in bytes.
 const maxQuotedKey = 200
 
-// confineScript aborts the request unless its script may run a command in the spread layout. An
-// error that the script could catch, or that came after its first writes, would leave half of it
-// executed.
+// confineScript aborts the request unless its script may run a command in the spread layout.
 func (w *Work) confineScript(cmd *Command, words [][]byte, p *Placement) {
-	if cmd.Route == ToTable {
-		w.abort(cmd.WholeTableError() + "; it had no effect")
-		return
+	switch {
+	case w.mayUseAll():
+	case cmd.Route == ToTable:
+		w.leaveHashTag("a script's command on the whole table")
+	default:
+		cmd.EachUsedKey(words, func(key []byte) {
+			if !w.Stopped() && !w.holds(key) {
+				w.leaveHashTag("the undeclared key " + strconv.Quote(string(key[:min(len(key), maxQuotedKey)])))
+			}
+		})
 	}
-	cmd.EachUsedKey(words, func(key []byte) {
-		if !w.mayUse(key) && !w.CrossTag {
-			w.abort(leavesHashTag)
-		} else if !w.mayUse(key) {
-			w.abort("ERR the script must declare the key " + strconv.Quote(string(key[:min(len(key), maxQuotedKey)])) +
-				" or one with its hash tag" + orSingle + "; it had no effect")
-		}
-	})
 	if w.CrossTag {
 		w.UseHashKey(p.Hash)
 	}

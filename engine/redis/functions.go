@@ -23,7 +23,7 @@ const FunctionNotFound = script.FunctionNotFound
 
 // libraryOf returns the source of a function's library, or nothing.
 func (w *Work) libraryOf(function []byte) (source []byte) {
-	if !w.mayUse([]byte(ScriptsKey)) {
+	if !w.holds([]byte(ScriptsKey)) {
 		source, _ = w.ask(FunctionQuestion(function))
 		return source
 	}

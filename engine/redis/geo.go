@@ -88,7 +88,7 @@ func geosearch(c *call) {
 	q, problem := ofSets.ReadGeoQuery(c.cmd, c.words)
 	switch {
 	case problem != "":
-	case q.Store != nil && !c.mayUse(q.Store):
+	case q.Store != nil && !c.mayUseAll() && !c.holds(q.Store):
 		problem = crossSlot
 	case q.Member != nil && k.Kind() != keystore.KindNone:
 		if q.Center, ok = pointIn(k, q.Member); !ok {

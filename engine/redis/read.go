@@ -108,7 +108,7 @@ type Cancellable interface {
 	CancelIf(func() bool)
 }
 
-func (r *read) CancelIf(cancelled func() bool) { r.work.cancelled = cancelled }
+func (r *read) CancelIf(cancelled func() bool) { r.work.Cancelled = cancelled }
 
 // Heavy reports whether the read has left the event loop because of the amount of its work.
 func (r *read) Heavy() bool { return r.heavy }

@@ -37,7 +37,7 @@ const (
 	scriptArity     = "ERR Wrong number of args calling Redis command from script"
 	unknownInScript = "ERR Unknown Redis command called from script"
 	notInScript     = "ERR This Redis command is not allowed from script"
-	scriptStrayKey  = "CROSSSLOT Script attempted to access keys that do not hash to the same slot; " + singleHint
+	scriptStrayKey  = "CROSSSLOT Script attempted to access keys that do not hash to the same slot; " + CrossSlotHint
 	// scriptUnrouted is followed by the quoted key, see ScriptKey.
 	scriptUnrouted = "CROSSSLOT a script in a transaction must declare a key in order to access "
 )
@@ -145,7 +145,7 @@ func (w *Work) scriptMemoryLimit() int {
 
 // invocation returns the limits for a script that starts now.
 func (w *Work) invocation() script.Invocation {
-	in := script.Invocation{Time: w.scriptTimeLeft(), Memory: w.scriptMemoryLimit(), Cancelled: w.cancelled, Reserve: w.memory.reserveScript}
+	in := script.Invocation{Time: w.scriptTimeLeft(), Memory: w.scriptMemoryLimit(), Cancelled: w.Cancelled, Reserve: w.memory.reserveScript}
 	if w.OnLoop() {
 		in.Time = scriptTimeOnLoop
 		if w.Budget > 0 {
@@ -163,7 +163,7 @@ func (c *call) runScript(run func(*scriptHost, script.Invocation, *resp.Writer) 
 	host := &scriptHost{
 		w:        c.Work,
 		readOnly: !c.cmd.Write,
-		unrouted: count == 0 && !(c.Env.RedisSpread && c.together) && bytes.Equal(c.HashKey(), c.HashKeyOf(nil)),
+		unrouted: count == 0 && !c.CrossTag && !(c.Env.RedisSpread && c.together) && bytes.Equal(c.HashKey(), c.HashKeyOf(nil)),
 	}
 	in := c.invocation()
 	in.Keys, in.Args, in.Host = c.words[3:3+count], c.words[3+count:], host
@@ -277,7 +277,7 @@ func (h *scriptHost) route(cmd *Command, words [][]byte) (problem string) {
 	case p.Within(h.w.HashKey()):
 		return ""
 	case cmd.Route == ToTable:
-		return "ERR a script can use " + strings.ToUpper(cmd.Name) + " only in a table created with redis.layout=single"
+		return "ERR a script can use " + strings.ToUpper(cmd.Name) + " only in a table created with redis.layout=single or spread"
 	}
 	return scriptStrayKey
 }

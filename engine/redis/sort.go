@@ -17,7 +17,7 @@ var sortCommands = []Command{
 	{
 		Name: "sort", Arity: -2, Cost: Linear, Write: true, Keys: one, Group: "keys", run: sortKey, locate: sortKeys,
 		writesIf: func(words [][]byte) bool { return sortDestination(words) > 0 },
-		Note:     "STORE " + withinTag + "; BY and GET within a hash tag, unless it is `single`; ALPHA compares bytes",
+		Note:     "STORE, BY and GET " + withinTag + "; ALPHA compares bytes",
 	},
 	{Name: "sort_ro", Arity: -2, Cost: LinearRead, Keys: one, Group: "keys", run: sortKey, locate: firstKey, Note: "as sort"},
 }
@@ -82,7 +82,7 @@ func (c *call) parseSort() (o sortOptions, ok bool) {
 			i++
 			pattern := c.words[i]
 			if !c.patternIsLocal(pattern) {
-				c.fail(c.strayPattern())
+				c.refusePattern()
 				return o, false
 			}
 			if isWord(word, "get") {
@@ -98,18 +98,23 @@ func (c *call) parseSort() (o sortOptions, ok bool) {
 	return o, true
 }
 
-func (c *call) strayPattern() string {
+func (c *call) refusePattern() {
 	if c.Env.RedisSpread {
-		return "ERR a BY or GET pattern must have the hash tag of the key" + orSingle
+		c.leaveHashTag("a BY or GET pattern without the hash tag of a key")
+	} else {
+		c.fail("CROSSSLOT The keys of a BY or GET pattern may be in other slots; " + CrossSlotHint)
 	}
-	return "CROSSSLOT The keys of a BY or GET pattern may be in other slots; " + singleHint
 }
 
 // patternIsLocal reports whether the request may use all keys that a pattern can name.
 func (c *call) patternIsLocal(pattern []byte) bool {
 	prefix, _, starred := bytes.Cut(pattern, []byte("*"))
-	return !starred || c.Env.RedisSingle ||
-		len(keystore.HashKey(prefix)) < len(prefix) && c.mayUse(prefix)
+	return !starred || c.mayUseAll() || len(keystore.HashKey(prefix)) < len(prefix) && c.holds(prefix)
+}
+
+// hasSortPattern reports whether the options of SORT may name keys.
+func hasSortPattern(words [][]byte) bool {
+	return slices.ContainsFunc(words[min(2, len(words)):], func(word []byte) bool { return bytes.IndexByte(word, '*') >= 0 })
 }
 
 // lookUp returns the string or hash field that a pattern names for an element.

@@ -9,8 +9,8 @@ import (
 	"pegasus/engine/redis/script"
 )
 
-// The commands about a whole table, as a transaction or script runs them in the single layout.
-// They see the request's own writes and those in flight.
+// The commands about a whole table, as a transaction or script runs them in the single and spread
+// layouts. They see the request's own writes and those in flight.
 
 const (
 	// maxListPattern bounds the time to match one name, during which a request cannot be stopped.

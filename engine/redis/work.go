@@ -14,14 +14,15 @@ type Work struct {
 	// Trial is set off the loop for a worker that must soon be free again. A script that computes
 	// for long is then Blocked and Long, as on the loop.
 	Trial bool
-	// Locked, unless nil, lets a request use several hash keys: those that it accepts.
+	// Locked, unless nil, lets a request use several hash keys, and accepts those that it has.
 	Locked func(hashKey []byte) bool
+	// Cancelled, unless nil, is polled while a script computes, and stops it; see Cancellable.
+	Cancelled func() bool
 
 	scriptState
 	eventState
 	watchState
 
-	cancelled    func() bool // see Cancellable
 	memory       workMemory
 	parser       resp.Parser
 	skipped      []DueHash
@@ -38,9 +39,7 @@ const (
 	// CrossSlot is the error for keys that cannot be used together.
 	CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
 	// CrossSlotHint ends every CROSSSLOT error.
-	CrossSlotHint = singleHint + " or spread"
-	// singleHint replaces it where the spread layout would not help.
-	singleHint = "give them one hash tag, or use a table created with redis.layout=single"
+	CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=single or spread"
 )
 
 func (w *Work) begin(hash []byte) {

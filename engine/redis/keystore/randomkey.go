@@ -30,7 +30,11 @@ type keyLeaf struct {
 // RandomKey returns a key of the partition at random. It sees buffered and in-flight writes. Its
 // cost does not depend on the number of keys, unless most records belong to none.
 func (w *Tx) RandomKey() (name []byte, ok bool) {
-	tree := takeTree(treeID{partition: w.Env.GPID, ofKeys: true}, 0, w.Env.NowEpoch)
+	id := treeID{partition: w.Env.GPID, ofKeys: true}
+	if w.CrossTag { // the store has the whole table
+		id.partition.Part = -1
+	}
+	tree := takeTree(id, 0, w.Env.NowEpoch)
 	defer tree.release()
 	var leaf keyLeaf
 	for range maxKeyDraws {

@@ -3,7 +3,6 @@ package crosstag
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"iter"
 	"sync"
 	"time"
@@ -13,22 +12,16 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/varint"
 )
 
-// An evaluation is tried on the loop first. If it misses a record or is long, it starts again as a
-// coroutine, which pauses at each miss. Starting again at each miss would take quadratic time.
+// An evaluation is tried on the loop first. If it is long, or has to pause for a record (fetch.go),
+// it starts again as a coroutine.
 
 const (
-	// loopBudget limits an evaluation on the loop, in the units of keystore.Stored.
+	// loopBudget limits a run on the loop, in the units of keystore.Stored.
 	loopBudget = 3000
-
-	// A miss costs as much as reading some hundred records. From the second one on, each therefore
-	// fetches the following records of its key too, until maxReadAheadBytes have been fetched.
-	readAheadRows     = 256
-	readAheadBytes    = 64 << 10
-	maxReadAheadBytes = 16 << 20
 
 	// workerCheckInterval is the interval at which an evaluation without a worker checks its locks,
 	// and thus its deadline.
@@ -37,12 +30,8 @@ const (
 	maxTrials = 3
 )
 
-const errUndeclaredKey keystore.LimitError = "the command has used a key that it does not declare; it had no effect"
-
 // workPool has the Works that have completed an evaluation on a loop, which bounds their buffers.
 var workPool = sync.Pool{New: func() any { return new(redis.Work) }}
-
-var errCancelled = errors.New("the attempt has ended")
 
 // evaluation runs the commands of an attempt at the home, over the records of all participants. It
 // uses only hash keys that its plan has locked, and changes no store: the shares get its writes.
@@ -55,17 +44,22 @@ type evaluation struct {
 	env            rrdb.Env
 	work           *redis.Work // work is nil before begin and after collectResults.
 	cache          recordCache
-	pendingEntries [][]byte // pendingEntries has the received entries that the cache still lacks.
+	pendingEntries []entries // pendingEntries has the results that the cache still lacks.
+	mayExtend      bool      // The cluster version allows further locks and guesses.
+	isLong         bool      // It does not run on the loop again.
 
 	next  func() (struct{}, bool) // next resumes the coroutine; it is nil before that starts.
 	stop  func()                  // stop cancels the coroutine; it is nil unless that pauses.
 	pause func(struct{}) bool     // pause returns false if the coroutine was cancelled.
 	// needsWorker is set while the coroutine pauses for a worker, and not for records.
 	needsWorker bool
-	// fetchShare is the participant to which the home sends fetchPayload during the current pause.
-	fetchShare        *share
-	fetchPayload      []byte
-	misses, missBytes int // They count the pauses for records, and the bytes that those fetched.
+
+	guesses       *guesses // guesses is nil unless the present run has guessed.
+	credit, polls int      // polls counts the calls of pollScript in the present run.
+	// misses counts the queries, and missBytes the size of their results. prefetchedBytes is that
+	// size for the latest guesses.
+	misses, missBytes, prefetchedBytes int
+	needsTableLock                     bool // The next attempt must lock all partitions.
 
 	result     Result // result is valid after collectResults.
 	writeBytes int    // writeBytes is the size of all writes, from collectResults on.
@@ -76,8 +70,10 @@ type evaluation struct {
 func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
 	e.env, e.work = *env, workPool.Get().(*redis.Work)
 	e.env.Watches, e.env.KeyCache, e.env.TracksExpiry = nil, keycache.Cache{}, tracksExpiry
+	e.env.PartitionVersion = -1 // the cache has the keys of all partitions
+	e.mayExtend, e.credit = env.Version >= clusterversion.FurtherLocks, initialCredit
 	w := e.work
-	w.Env = &e.env
+	w.Env, w.Cancelled = &e.env, e.pollScript
 	if now > w.Now() {
 		e.env.NowEpoch, e.env.NowMillis = engine.EpochSeconds(1000*now), uint16(now%1000)
 	}
@@ -96,26 +92,38 @@ func (e *evaluation) loadPendingEntries() (size int) {
 		}
 		e.cache.points = make(map[string][]byte, keys)
 	}
-	for _, entries := range e.pendingEntries {
-		e.cache.load(entries)
-		size += len(entries)
+	for _, pending := range e.pendingEntries {
+		e.cache.load(pending.encoded)
+		size += len(pending.encoded)
 	}
 	e.pendingEntries = nil
 	return size
 }
 
-// runOnLoop reports whether the evaluation is complete.
+// runCommands runs the commands once, and reports whether the result rests on guesses.
+func (e *evaluation) runCommands() (guessed bool) {
+	loaded := e.loadPendingEntries()
+	if e.misses > 0 {
+		e.missBytes += loaded
+	}
+	e.cache.cost, e.polls = 0, 0
+	e.work.Repeat(e.work)
+	e.work.Evaluate(e.request)
+	return e.endGuesses()
+}
+
+// runOnLoop reports whether the evaluation is complete or has reads for the participants.
 func (e *evaluation) runOnLoop() bool {
-	e.loadPendingEntries()
 	w := e.work
 	w.Tier, w.Budget = engine.TierCache, loopBudget
-	w.Evaluate(e.request)
-	if w.Blocked {
-		return false
+	guessed := e.runCommands()
+	e.isLong = w.Blocked
+	if guessed || w.Blocked {
+		return guessed
 	}
 	e.collectResults()
 	e.result.Reply, e.result.Lookups = bytes.Clone(e.result.Reply), e.result.Lookups.Clone()
-	w.Env, w.Store, w.Locked, w.Reply, w.ReplyRoom = nil, nil, nil, nil, nil
+	w.Env, w.Store, w.Locked, w.Cancelled, w.Reply, w.ReplyRoom = nil, nil, nil, nil, nil, nil
 	w.Begin(nil)
 	workPool.Put(w)
 	return true
@@ -135,67 +143,29 @@ func (e *evaluation) resume() {
 }
 
 func (e *evaluation) run(pause func(struct{}) bool) {
-	e.pause = pause
-	e.loadPendingEntries()
+	e.pause, e.isLong = pause, true
 	w := e.work
 	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.hasWorkerLimit
-	for range maxTrials {
+	for trials := 1; ; {
 		misses := e.misses
-		w.Repeat(w)
-		w.Evaluate(e.request)
-		if !w.Blocked || e.misses == misses {
-			break
-		}
-	}
-	if w.Blocked { // a script has used up its trial
-		e.needsWorker = true
-		if !pause(struct{}{}) {
+		guessed := e.runCommands()
+		switch {
+		case guessed && !pause(struct{}{}):
 			return
-		}
-		e.needsWorker = false
-		w.Repeat(w)
-		w.Trial = false
-		w.Evaluate(e.request)
-	}
-	e.collectResults()
-}
-
-// awaitFetch pauses until a participant has answered some queries. It returns false if the attempt
-// has ended instead.
-func (e *evaluation) awaitFetch(s *share, queries ...query) bool {
-	e.setFetchRequest(s, queries...)
-	return e.pause(struct{}{})
-}
-
-func (e *evaluation) setFetchRequest(s *share, queries ...query) {
-	e.fetchShare, e.fetchPayload = s, varint.Append([]byte{payloadMarker, kindFetch}, uint64(e.env.ConfirmedNow()))
-	for i := range queries {
-		e.fetchPayload = queries[i].append(e.fetchPayload)
-	}
-}
-
-// fetch is recordCache.fetch.
-func (e *evaluation) fetch(q query) (engine.Outcome, error) {
-	if e.work.OnLoop() {
-		return engine.WouldBlock, nil
-	}
-	s := e.lockingShare(hashKeyOf(q.lower), false)
-	if s == nil {
-		return engine.Failed, errUndeclaredKey
-	}
-	queries := []query{q}
-	if e.misses++; e.misses > 1 && e.missBytes < maxReadAheadBytes {
-		if prefix := keystore.KeyPrefix(q.lower); q.rowLimit == 0 && prefix != nil {
-			queries = append(queries, query{lower: q.lower, upper: engine.AppendNext(nil, prefix), rowLimit: readAheadRows, byteLimit: readAheadBytes})
-		} else if q.rowLimit > 0 && q.rowLimit < readAheadRows {
-			queries[0].rowLimit, queries[0].byteLimit = readAheadRows, readAheadBytes
+		case !guessed && !w.Blocked:
+			e.collectResults()
+			return
+		case !w.Blocked:
+		case trials < maxTrials && e.misses > misses:
+			trials++
+		default: // a script has used up its trial
+			e.needsWorker = true
+			if !pause(struct{}{}) {
+				return
+			}
+			e.needsWorker, w.Trial = false, false
 		}
 	}
-	if !e.awaitFetch(s, queries...) {
-		return engine.Failed, errCancelled
-	}
-	e.missBytes += e.loadPendingEntries()
-	return engine.Found, nil
 }
 
 // collectResults takes the results out of the Work, and frees the records.

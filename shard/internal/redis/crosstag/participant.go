@@ -2,6 +2,7 @@ package crosstag
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"sync"
 
@@ -18,8 +19,10 @@ import (
 const (
 	previewRows  = 256
 	previewBytes = 32 << 10
-	// previewCost is the work of its seek, in the units of keystore.Stored.
+	// previewCost is the work of its seek, and queryCost that of a lookup, in
+	// the units of keystore.Stored.
 	previewCost = 8
+	queryCost   = 2
 )
 
 // errResultFull ends a rehearsal within a command, whose further records are fetched when needed.
@@ -80,8 +83,16 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	switch kind {
 	case kindRehearse, kindOutline:
 		s.rehearse(work, d.Rest, &h)
-	case kindFetch:
-		work.Native(0, func() bool { return s.fetchAll(work, &d) })
+	case kindFetch, kindPrefetch:
+		s.now = min(s.now, uint32(d.Uint()))
+		limit := math.MaxInt
+		if kind == kindPrefetch {
+			limit = d.UpTo(maxRoundBytes)
+		}
+		work.Native(0, func() bool {
+			h.answeredBytes = s.answerQueries(work, d.Rest, limit)
+			return false
+		})
 	case kindTrack:
 		work.Native(0, func() bool { return false })
 		access = decodeAccess(&d)
@@ -107,12 +118,12 @@ func (s *recordSource) rehearse(work *redis.Work, commands []byte, h *resultHead
 	s.parser.Reset()
 	s.parser.MaxBytes = len(commands)
 	work.Native(0, func() (keep bool) {
-		for h.rehearsedBytes < len(commands) && len(s.result) < maxRoundBytes && !work.Stopped() {
-			n, _, err := s.parser.Next(commands[h.rehearsedBytes:])
+		for h.answeredBytes < len(commands) && len(s.result) < maxRoundBytes && !work.Stopped() {
+			n, _, err := s.parser.Next(commands[h.answeredBytes:])
 			if err != nil || n == 0 {
 				break
 			}
-			h.rehearsedBytes += n
+			h.answeredBytes += n
 			switch words := s.parser.Words; {
 			case len(words) == 1:
 				s.preview(work, words[0])
@@ -157,18 +168,19 @@ func (s *recordSource) fetchForRehearsal(q query) (engine.Outcome, error) {
 	return outcome, err
 }
 
-// fetchAll answers the queries of the home. It returns false, for redis.Work.Native.
-func (s *recordSource) fetchAll(work *redis.Work, d *varint.Decoder) (keep bool) {
-	s.now = min(s.now, uint32(d.Uint()))
-	for d.More() && !work.Stopped() {
-		q := decodeQuery(d)
+// answerQueries answers the queries of the home until the result has some bytes, and returns the
+// size of those that it has answered.
+func (s *recordSource) answerQueries(work *redis.Work, queries []byte, limit int) (answeredBytes int) {
+	d := varint.Decoder{Rest: queries}
+	for d.More() && len(s.result)-headerLen <= limit && work.Spend(queryCost) {
+		q := decodeQuery(&d)
 		if !d.Failed {
 			outcome, err := s.answerQuery(&q)
 			stopUnlessFound(work, outcome, err)
 			work.Spent += len(s.queryRows) // a query's limits keep it short enough for the loop
 		}
 	}
-	return false
+	return len(queries) - len(d.Rest)
 }
 
 // answerQuery appends the entry for a query to the result. Found means success.

@@ -7,8 +7,10 @@ import (
 	"sort"
 	"unsafe"
 
+	"pegasus/consensus/txn"
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/varint"
 )
 
@@ -25,12 +27,22 @@ const errMalformed keystore.LimitError = "a message of the transaction is malfor
 // They cannot change, so nothing is ever invalid. Like a compaction, a range omits tombstones and
 // expired records.
 type recordCache struct {
-	// fetch answers a query by calling load, or returns why it cannot.
+	// fetch answers a query by calling load, or returns why it cannot. NotFound stands for an empty
+	// answer that is not cached.
 	fetch func(query) (engine.Outcome, error)
 
 	points map[string][]byte // nil: the record is absent
 	// The spans of each hash key are in order and disjoint.
 	spans, keyOnlySpans map[string][]*span
+	tableSpans          []*span // They have only keys, of all partitions.
+
+	cost int // cost estimates the work of its readers, in the units of keystore.Stored.
+}
+
+// entries is a result of a participant, without its header.
+type entries struct {
+	hashRange txn.Range
+	encoded   []byte
 }
 
 // span is all records of a range.
@@ -44,6 +56,14 @@ type row struct{ key, value []byte }
 // indexFrom returns the index of the first row at or after a key.
 func (s *span) indexFrom(key []byte) int {
 	return sort.Search(len(s.rows), func(i int) bool { return bytes.Compare(s.rows[i].key, key) >= 0 })
+}
+
+// valueOf returns the value of a row, or nil.
+func (s *span) valueOf(key []byte) []byte {
+	if i := s.indexFrom(key); i < len(s.rows) && bytes.Equal(s.rows[i].key, key) {
+		return s.rows[i].value
+	}
+	return nil
 }
 
 // unsafeString returns bytes that never change as a string, without a copy.
@@ -78,15 +98,20 @@ func (r *recordCache) load(entries []byte) bool {
 	return !d.Failed
 }
 
-func (r *recordCache) loadSpan(d *varint.Decoder) {
-	set := &r.spans
-	if d.Uint() != 0 {
-		set = &r.keyOnlySpans
-	}
-	s := span{lower: d.Bytes(), upper: d.Bytes()}
+func decodeSpan(d *varint.Decoder) (s span, keysOnly bool) {
+	keysOnly, s.lower, s.upper = d.Uint() != 0, d.Bytes(), d.Bytes()
 	s.rows = make([]row, d.UpTo(len(d.Rest)))
 	for i := range s.rows {
 		s.rows[i] = row{d.Bytes(), d.Bytes()}
+	}
+	return s, keysOnly
+}
+
+func (r *recordCache) loadSpan(d *varint.Decoder) {
+	s, keysOnly := decodeSpan(d)
+	set := &r.spans
+	if keysOnly {
+		set = &r.keyOnlySpans
 	}
 	if *set == nil {
 		*set = map[string][]*span{}
@@ -95,6 +120,33 @@ func (r *recordCache) loadSpan(d *varint.Decoder) {
 	if !d.Failed {
 		(*set)[hash] = fillGaps((*set)[hash], s)
 	}
+}
+
+// loadTableSpan adds the part of a range that the answers of all partitions cover, unless one of
+// them is malformed.
+func (r *recordCache) loadTableSpan(q query, answers []entries) {
+	all := span{lower: bytes.Clone(q.lower), upper: bytes.Clone(q.upper)}
+	for _, answer := range answers {
+		d := varint.Decoder{Rest: answer.encoded}
+		kind := d.Uint()
+		s, _ := decodeSpan(&d)
+		if kind != entrySpan || d.Failed {
+			return
+		}
+		if bytes.Compare(s.lower, all.lower) > 0 {
+			all.lower = s.lower
+		}
+		if bytes.Compare(s.upper, all.upper) < 0 {
+			all.upper = s.upper
+		}
+		for _, next := range s.rows { // after a split, a store has the other half's records too
+			if answer.hashRange.Contains(proto.KeyHash(hashKeyOf(next.key))) {
+				all.rows = append(all.rows, next)
+			}
+		}
+	}
+	slices.SortFunc(all.rows, func(a, b row) int { return bytes.Compare(a.key, b.key) })
+	r.tableSpans = fillGaps(r.tableSpans, all)
 }
 
 // fillGaps adds the parts of a span that a list does not cover.
@@ -137,28 +189,28 @@ func spanAt(list []*span, q *query) *span {
 func (r *recordCache) coveringSpan(hash []byte, q *query) *span {
 	s := spanAt(r.spans[string(hash)], q)
 	if s == nil && q.keysOnly {
-		return spanAt(r.keyOnlySpans[string(hash)], q)
+		return cmp.Or(spanAt(r.keyOnlySpans[string(hash)], q), spanAt(r.tableSpans, q))
 	}
 	return s
 }
 
 // get returns the value of a record, or nil if that is absent.
 func (r *recordCache) get(key []byte) (value []byte, known bool) {
-	if value, known = r.points[string(key)]; known || r.spans == nil {
+	value, known = r.points[string(key)]
+	if known || r.spans == nil && r.tableSpans == nil {
 		return value, known
 	}
-	s := r.coveringSpan(hashKeyOf(key), &query{lower: key})
-	if s == nil {
-		return nil, false
+	q := query{lower: key}
+	if s := r.coveringSpan(hashKeyOf(key), &q); s != nil {
+		return s.valueOf(key), true
 	}
-	if i := s.indexFrom(key); i < len(s.rows) && bytes.Equal(s.rows[i].key, key) {
-		return s.rows[i].value, true
-	}
-	return nil, true
+	s := spanAt(r.tableSpans, &q)
+	return nil, s != nil && s.valueOf(key) == nil
 }
 
 // MultiGet implements engine.Reader.
 func (r *recordCache) MultiGet(b *engine.GetBatch, _ engine.Tier) {
+	r.cost += queryCost * b.Len()
 	for i := range b.Len() {
 		value, known := r.get(b.Key(i))
 		if !known {
@@ -179,7 +231,7 @@ func (r *recordCache) MultiGet(b *engine.GetBatch, _ engine.Tier) {
 	}
 }
 
-// NewIterator implements engine.Reader for a range under one hash key. It keeps the bounds.
+// NewIterator implements engine.Reader. It keeps the bounds.
 func (r *recordCache) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
 	return &iterator{recordCache: r, hashKey: hashKeyOf(o.Lower), remaining: query{lower: o.Lower, upper: o.Upper, reverse: o.Reverse}}, nil
 }
@@ -202,7 +254,10 @@ func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, _ e
 			return true, engine.Found, nil
 		}
 		if s == nil {
-			if outcome, err := it.fetch(*q); outcome != engine.Found {
+			outcome, err := it.fetch(*q)
+			if outcome == engine.NotFound {
+				break
+			} else if outcome != engine.Found {
 				return false, outcome, err
 			}
 			if s = it.coveringSpan(it.hashKey, q); s == nil {
@@ -234,6 +289,7 @@ func (it *iterator) appendSpanRows(s *span, rows *engine.Rows) bool {
 			return false
 		}
 		rows.Append(next.key, q.valueOf(next.value))
+		it.cost += keystore.CostRow
 	}
 	if q.reverse {
 		q.upper = s.lower

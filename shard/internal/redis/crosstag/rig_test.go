@@ -3,6 +3,7 @@ package crosstag
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,11 @@ import (
 	"pegasus/shard/internal/limits/fairshare"
 )
 
-const partitions = 4
+const (
+	partitions = 4
+	// maxCheckedLocks bounds the quadratic time of checkLocks.
+	maxCheckedLocks = 100
+)
 
 // rig is a table whose partitions carry out the steps of one transaction at a time.
 type rig struct {
@@ -39,12 +44,14 @@ type rig struct {
 	droppedExpiry uint32 // engine.Upkeep.DroppedExpiry
 	tracker       proto.Tracker
 	afterRound    func(*Transaction) (goOn bool)
+	isTaken       func(txn.Lock) bool // It selects the further locks that meet a conflict.
 
 	// These describe the latest transaction.
-	rounds  int
-	events  []redis.Event
-	tracked [partitions][]string
-	writers []proto.Tracker
+	rounds, attempts int
+	parts            []txn.Part
+	events           []redis.Event
+	tracked          [partitions][]string
+	writers          []proto.Tracker
 }
 
 func testEnv() rrdb.Env {
@@ -109,36 +116,58 @@ func (r *rig) run(commands []byte, together bool) string {
 	r.t.Helper()
 	x := &Transaction{Host: r, Write: true, Workers: r.workers, Account: r.account}
 	x.Request = proto.RedisRequest{HashKey: []byte("home"), Commands: commands, Together: together, CrossTag: true, Tracker: r.tracker}
-	r.rounds, r.tracked, r.writers = 0, [partitions][]string{}, nil
+	r.rounds, r.attempts, r.tracked, r.writers = 0, 0, [partitions][]string{}, nil
 	var parts []txn.Part
-	x.Divide(r.layout, func(divided []txn.Part) { parts = divided })
-	for i := range parts {
-		parts[i].More = parts[i].Reads
-	}
-	for more := true; more; {
-		r.read(parts)
-		if r.afterRound != nil && !r.afterRound(x) {
-			return ""
-		}
-		x.Evaluate(parts, func() {})
-		if parts[0].Stale {
-			return "stale"
-		}
-		for ; len(r.timers) > 0; r.timers = r.timers[1:] {
-			r.timers[0]()
-		}
-		more = false
-		for i := range parts {
-			more = more || len(parts[i].More) > 0
-		}
+	for again := true; again; r.attempts++ {
+		parts, again = r.attempt(x)
 	}
 	for _, part := range parts {
 		if len(part.Writes) > 0 {
+			keystore.EachEffectKey(Effects(part.Writes), func(raw []byte) {
+				if len(raw) > 0 && len(part.Locks) < maxCheckedLocks {
+					r.checkLocks(&part, raw, true)
+				}
+			})
 			r.resolve(part.Range.Index, Effects(part.Writes))
 		}
 	}
 	r.events = x.Result.Events
 	return string(x.Result.Reply)
+}
+
+// attempt returns the parts after the evaluation, or whether another attempt must follow.
+func (r *rig) attempt(x *Transaction) (parts []txn.Part, again bool) {
+	x.Divide(r.layout, func(divided []txn.Part) { parts = divided })
+	for i := range parts {
+		parts[i].More = parts[i].Reads
+	}
+	for more := true; more; {
+		if r.isTaken != nil && slices.ContainsFunc(parts, func(part txn.Part) bool { return slices.ContainsFunc(part.MoreLocks, r.isTaken) }) {
+			return nil, true
+		}
+		r.read(parts)
+		if r.afterRound != nil && !r.afterRound(x) {
+			return nil, false
+		}
+		x.Evaluate(parts, func(added ...txn.Part) { parts = append(parts, added...) })
+		if parts[0].Stale {
+			return nil, true
+		}
+		for ; len(r.timers) > 0; r.timers = r.timers[1:] {
+			r.timers[0]()
+		}
+		more = slices.ContainsFunc(parts, func(part txn.Part) bool { return len(part.More) > 0 })
+	}
+	r.parts = parts
+	return parts, false
+}
+
+// checkLocks fails unless a part has locked the hash key of a record.
+func (r *rig) checkLocks(part *txn.Part, raw []byte, write bool) {
+	hash := proto.KeyHash(hashKeyOf(raw))
+	if !slices.ContainsFunc(part.Locks, func(l txn.Lock) bool { return l == txn.WholePartition || l.Hash == hash && (l.Write || !write) }) {
+		r.t.Fatalf("partition %d has no lock for %q", part.Range.Index, raw)
+	}
 }
 
 func (r *rig) work(i int32) *redis.Work {
@@ -152,7 +181,7 @@ func (r *rig) read(parts []txn.Part) {
 	r.clock += int64(r.roundTime)
 	for i := range parts {
 		part := &parts[i]
-		part.Result = nil
+		part.Result, part.Locks, part.MoreLocks = nil, append(part.Locks, part.MoreLocks...), nil
 		if len(part.More) == 0 {
 			continue
 		}
@@ -162,9 +191,20 @@ func (r *rig) read(parts []txn.Part) {
 		if w.Err != nil || !w.Idle() {
 			r.t.Fatalf("a read has failed or written: %v", w.Err)
 		}
+		r.checkReads(part)
 		NoteCompaction(part.More, part.Result, r.droppedExpiry)
 		part.More = nil
 		r.track(part.Range.Index, access)
+	}
+}
+
+func (r *rig) checkReads(part *txn.Part) {
+	var records recordCache
+	records.load(part.Result[headerLen:])
+	for raw := range records.points {
+		if len(part.Locks) < maxCheckedLocks {
+			r.checkLocks(part, []byte(raw), false)
+		}
 	}
 }
 

@@ -2,7 +2,6 @@ package crosstag
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"pegasus/consensus/txn"
@@ -24,6 +23,10 @@ const (
 	// MaxReadBytes bounds the records that it reads. It has room for the largest reply.
 	MaxReadBytes = 96 << 20
 	maxTags      = 200_000
+	// A request locks the whole table once maxLockingAttempts have failed after further locks, so
+	// that it cannot starve, or instead of more than maxFurtherLocks.
+	maxLockingAttempts = 6
+	maxFurtherLocks    = maxTags
 	// slowRequestRounds is the number of round trips from which a slow request, and not a busy
 	// server, is taken for the cause of a long evaluation.
 	slowRequestRounds = 64
@@ -67,7 +70,9 @@ type Transaction struct {
 	// Result is valid when the transaction is decided.
 	Result Result
 
-	attempt *attempt
+	attempt         *attempt
+	undeclared      undeclaredLocks
+	lockingAttempts int // lockingAttempts counts the attempts that have requested further locks.
 }
 
 // Result is the part of an evaluation that stays at the home.
@@ -89,6 +94,7 @@ type attempt struct {
 	evaluation
 	// isComplete is set once the result and the writes have been passed on.
 	runsOffLoop, isComplete bool
+	hasFurtherLocks         bool
 	worker                  *fairshare.Job // worker is nil unless the attempt has or awaits one.
 
 	beganAt      int64 // beganAt is a Host.Now value.
@@ -148,8 +154,10 @@ func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	t.Cancel()
 	a := &attempt{evaluation: evaluation{request: &t.Request, mayWrite: t.Write, hasWorkerLimit: t.Workers != nil}, beganAt: t.Host.Now()}
 	t.attempt, t.Result = a, Result{}
-	divide := func() { a.plan = newPlan(l, a.request, a.mayWrite) }
-	if len(t.Request.Commands) > maxLoopBytes {
+	undeclared := t.undeclared
+	undeclared.table = undeclared.table || t.lockingAttempts >= maxLockingAttempts
+	divide := func() { a.plan = newPlan(l, a.request, a.mayWrite, undeclared) }
+	if len(t.Request.Commands)+8*len(undeclared.hashes) > maxLoopBytes {
 		t.runOffLoop(a, divide, func() { done(a.parts()) })
 		return
 	}
@@ -158,37 +166,38 @@ func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 }
 
 // Evaluate implements txn.Transaction.
-func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
+func (t *Transaction) Evaluate(parts []txn.Part, done func(added ...txn.Part)) {
 	a := t.attempt
 	if a.isComplete { // the participants have been told the tracked reads
 		done()
 		return
 	}
 	a.rounds++
-	rehearsed := a.receiveResults(parts)
+	answered := a.receiveResults(parts)
 	if reply := t.earlyReply(a); reply != nil {
 		t.replyWithoutEffect(reply)
 		done()
 		return
 	}
-	if !rehearsed {
-		for i := range parts {
-			parts[i].More = a.shares[parts[i].Range].rehearsal
-		}
-		done()
+	if !answered {
+		done(t.requestReads(a, parts)...)
 		return
 	}
 	finishRound := func() {
-		t.finishRound(a, parts)
-		done()
-	}
-	if a.next == nil {
-		a.begin(t.Host.FreshEnv(), a.participantMillis, a.tracksExpiry)
-		a.work.ReplyRoom = t.ReplyRoom
-		if len(t.Request.Commands)+a.fetchedBytes <= maxLoopBytes && a.runOnLoop() {
-			finishRound()
+		if a.work != nil {
+			done(t.requestReads(a, parts)...)
 			return
 		}
+		t.finishEvaluation(a, parts)
+		done()
+	}
+	if a.work == nil {
+		a.begin(t.Host.FreshEnv(), a.participantMillis, a.tracksExpiry)
+		a.work.ReplyRoom = t.ReplyRoom
+	}
+	if !a.isLong && len(t.Request.Commands)+a.fetchedBytes <= maxLoopBytes && a.runOnLoop() {
+		finishRound()
+		return
 	}
 	t.continueOffLoop(a, finishRound)
 }
@@ -203,7 +212,7 @@ func (t *Transaction) continueOffLoop(a *attempt, finishRound func()) {
 		t.Host.After(workerCheckInterval, func() {
 			if w.Wake != nil {
 				w.Wake = nil
-				a.setFetchRequest(a.shareList[0])
+				a.shareList[0].reads = fetchHeader(kindFetch, 0)
 				finishRound()
 			}
 		})
@@ -221,29 +230,33 @@ func (t *Transaction) continueOffLoop(a *attempt, finishRound func()) {
 	})
 }
 
-// receiveResults takes the results of a round, and reports whether all commands have been
-// rehearsed.
-func (a *attempt) receiveResults(parts []txn.Part) (rehearsed bool) {
-	rehearsed = true
+// receiveResults takes the results of a round, and reports whether no reads are left.
+func (a *attempt) receiveResults(parts []txn.Part) (answered bool) {
+	answered = true
 	for i := range parts {
 		s, result := a.shares[parts[i].Range], parts[i].Result
 		var h resultHeader
 		if len(result) >= headerLen {
 			h = decodeHeader(result)
-			a.pendingEntries, a.fetchedBytes = append(a.pendingEntries, result[headerLen:]), a.fetchedBytes+len(result)
+			a.pendingEntries = append(a.pendingEntries, entries{s.hashRange, result[headerLen:]})
+			a.fetchedBytes, a.prefetchedBytes = a.fetchedBytes+len(result), a.prefetchedBytes+len(result)
 			a.participantMillis, a.watchBroken, a.tracksExpiry = max(a.participantMillis, h.nowMillis), a.watchBroken || h.watchBroken, a.tracksExpiry || h.tracksExpiry
 			a.sawCompaction = a.sawCompaction || h.sawCompaction
 		}
-		switch left := len(s.rehearsal) - prefixLen - h.rehearsedBytes; {
-		case left <= 0:
-			s.rehearsal = nil
-		case h.rehearsedBytes == 0:
+		if s.reads != nil {
+			s.reads = remainingReads(s.reads, h.answeredBytes)
+		}
+		switch {
+		case s.reads == nil:
+		case h.answeredBytes == 0:
 			a.refusal = "ERR " + string(errMalformed)
-		default: // a message may still refer to the old payload
-			s.rehearsal, rehearsed = slices.Concat(s.rehearsal[:prefixLen], s.rehearsal[prefixLen+h.rehearsedBytes:]), false
+		case s.reads[1] == kindPrefetch && a.prefetchedBytes > maxReadAheadBytes:
+			s.reads = nil // the next run shows whether the others are needed
+		default:
+			answered = false
 		}
 	}
-	return rehearsed
+	return answered
 }
 
 // earlyReply returns the reply to a request that is not to be evaluated further, or nil.
@@ -272,18 +285,46 @@ func (t *Transaction) replyWithoutEffect(reply []byte) {
 
 func errorReply(text string) []byte { return []byte("-" + text + "\r\n") }
 
-// finishRound passes on the question of a paused evaluation, or the results of a complete one.
-func (t *Transaction) finishRound(a *attempt, parts []txn.Part) {
-	if a.stop != nil {
-		for i := range parts {
-			if parts[i].Range == a.fetchShare.hashRange {
-				parts[i].More = a.fetchPayload
-			}
+// requestReads passes on the reads and further locks of the shares, and returns the new parts.
+func (t *Transaction) requestReads(a *attempt, parts []txn.Part) (added []txn.Part) {
+	request := func(part *txn.Part) {
+		s := a.shares[part.Range]
+		part.More, part.MoreLocks, s.furtherLocks = s.reads, s.furtherLocks, nil
+		for _, l := range part.MoreLocks {
+			t.undeclared.hashes = append(t.undeclared.hashes, l.Hash)
 		}
-		return
 	}
-	if until := a.result.LiveUntil; a.sawCompaction && until != 0 && until <= t.Host.FreshEnv().Now() {
-		parts[0].Stale = true // it may have seen a part of a key
+	for _, s := range a.shareList[len(parts):] {
+		added = append(added, txn.Part{Range: s.hashRange})
+		request(&added[len(added)-1])
+	}
+	for i := range parts {
+		request(&parts[i])
+	}
+	if len(a.furtherHashes) > 0 && !a.hasFurtherLocks {
+		a.hasFurtherLocks = true
+		t.lockingAttempts++
+	}
+	return added
+}
+
+// isStale reports whether a complete evaluation must be repeated by another attempt.
+func (t *Transaction) isStale(a *attempt) bool {
+	expiredBy := func(millis int64) bool { return a.result.LiveUntil != 0 && a.result.LiveUntil <= millis }
+	switch {
+	case a.needsTableLock:
+		return true
+	case a.sawCompaction && expiredBy(t.Host.FreshEnv().Now()): // it may have seen a part of a key
+		return true
+	}
+	// The time and the tracking of a further participant were unknown when the evaluation began.
+	return a.hasFurtherLocks && (expiredBy(a.participantMillis) || a.tracksExpiry != a.env.TracksExpiry)
+}
+
+// finishEvaluation passes on the results of a complete evaluation.
+func (t *Transaction) finishEvaluation(a *attempt, parts []txn.Part) {
+	if t.isStale(a) {
+		parts[0].Stale, t.undeclared.table = true, t.undeclared.table || a.needsTableLock
 		return
 	}
 	if !t.Host.Reserve(t.Bytes() + len(a.result.Reply) + a.writeBytes) {

@@ -1,6 +1,7 @@
 package crosstag
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/limits/fairshare"
@@ -35,6 +37,7 @@ var templates = []string{
 	"LMPOP 2 K K RIGHT COUNT 3", "LRANGE K -3 -1", "LINSERT K BEFORE N x", "LREM K -2 N", "ZADD K N mN", "ZADD K" + numbered("%d m%[1]d", 400),
 	"ZUNIONSTORE K 2 K K", "ZINTER 2 K K WITHSCORES", "ZRANGESTORE K K 3 40 REV", "ZMPOP 2 K K MAX COUNT 2", "ZREVRANK K mN",
 	"BITOP XOR K K K", "PFADD K N", "PFMERGE K K K", "PFCOUNT K K", "XADD K N-* f v", "XREAD COUNT 2 STREAMS K K 0 0",
+	"SORT K BY *1 GET {a}* GET *->f1 LIMIT 0 40", "DBSIZE", "SDIFF K K", "LINDEX K 2N", "ZMSCORE K mN m3N", "RPUSH K a b c",
 	"GEOADD K 13.N 52.N pN", "GEORADIUS K 13 52 500 km STORE K",
 }
 
@@ -51,6 +54,15 @@ func randomCommand(random *rand.Rand) string {
 	return strings.Join(words, " ")
 }
 
+// inScripts puts each command into a script that declares no key.
+func inScripts(lines []string) (commands []byte) {
+	for _, line := range lines {
+		words := [][]byte{[]byte("eval"), []byte("return redis.pcall(unpack(ARGV))"), []byte("0")}
+		commands = resp.AppendCommand(commands, append(words, bytes.Fields([]byte(line))...)...)
+	}
+	return commands
+}
+
 func TestRepliesAndEventsEqualThoseOfOnePartition(t *testing.T) {
 	for seed := range uint64(4) {
 		random, r := rand.New(rand.NewPCG(seed, 1)), newRig(t)
@@ -65,11 +77,15 @@ func TestRepliesAndEventsEqualThoseOfOnePartition(t *testing.T) {
 			for i := range lines {
 				lines[i] = randomCommand(random)
 			}
+			commands := encode(lines...)
+			if random.IntN(2) == 0 {
+				commands = inScripts(lines)
+			}
 			var w redis.Work
 			w.Env, w.Store, w.Tier = &env, store, engine.TierAll
-			w.Evaluate(&proto.RedisRequest{HashKey: w.HashKeyOf(nil), Commands: encode(lines...), Together: len(lines) > 1})
+			w.Evaluate(&proto.RedisRequest{HashKey: w.HashKeyOf(nil), Commands: commands, Together: len(lines) > 1})
 			flush(t, &w, store)
-			if got := r.do(lines...); got != string(w.Out.B) {
+			if got := r.run(commands, len(lines) > 1); got != string(w.Out.B) {
 				t.Fatalf("seed %d: %.60q: got %.300q, want %.300q", seed, lines, got, w.Out.B)
 			}
 			if got, want := fmt.Sprint(r.events), fmt.Sprint(w.TakeEvents()); got != want {
@@ -94,7 +110,7 @@ func TestCommandsNeedFewRoundTrips(t *testing.T) {
 		{encode("LMOVE l l2 LEFT RIGHT"), false, 1},
 		{encode("RENAME h h2"), false, 1},
 		{script("redis.call('hset', KEYS[1], 'x', redis.call('get', KEYS[2])) return redis.call('zadd', KEYS[3], 3, 'c')", "h2", "s", "z"), false, 1},
-		{encode("SINTERCARD 2 few many"), false, 60}, // a thousand lookups
+		{encode("SINTERCARD 2 few many"), false, 6}, // a thousand lookups
 		{encode("RENAME many other"), false, 20},
 	} {
 		if reply := r.run(c.commands, c.together); reply[0] == '-' || r.rounds > c.maxRounds {
@@ -148,18 +164,19 @@ func TestWatchIsCheckedByTheOwnerOfTheKey(t *testing.T) {
 }
 
 func TestRefusalsHaveNoEffect(t *testing.T) {
-	const single = "redis.layout=single"
+	const finalize = "finalize_upgrade"
+	oldCluster := func(r *rig) { r.envs[0].Version = clusterversion.FurtherLocks - 1 }
 	after := func(command []byte) []byte { return append(encode("SET first 1"), command...) }
 	for _, c := range []struct {
 		name, want string
 		commands   []byte
 		prepare    func(*rig)
 	}{
-		{"undeclared key", single, after(script("redis.pcall('get', 'other') return 1", "a", "b")), nil},
-		{"script without keys", single, after(script("return redis.call('get', 'other')")), nil},
-		{"whole table in a script", single, after(script("return redis.pcall('keys', '*')", "a")), nil},
-		{"whole table", single, after(encode("DBSIZE")), nil},
-		{"internal command without keys", single, after(encode("keyscan 0 1 * none")), nil},
+		{"undeclared key in an old cluster", finalize, after(script("redis.pcall('get', 'other') return 1", "a", "b")), oldCluster},
+		{"whole table in an old cluster", finalize, after(script("return redis.pcall('keys', '*')", "a")), oldCluster},
+		{"pattern in an old cluster", finalize, after(encode("SORT l BY w*")), oldCluster},
+		{"internal command without keys", "internal command", after(encode("keyscan 0 1 * none")), nil},
+		{"undeclared reserved key", redis.ReservedKey, after(script(`return redis.pcall('get', '\0pegasus:transactions\0')`, "a")), nil},
 		{"reserved key", redis.ReservedKey, after(encode("GET \x00pegasus:transactions\x00")), nil},
 		{"hidden write", "does not declare", after(encode("ifstill a 0 x SET other 1")), nil},
 		{
@@ -170,8 +187,8 @@ func TestRefusalsHaveNoEffect(t *testing.T) {
 			r.do("SET s " + strings.Repeat("v", 50_000))
 			r.memoryLimit = 60_000
 		}},
-		{"time", "3 seconds", after(script("for i = 1, 200 do redis.call('get', '{a}' .. i) end", "a")), func(r *rig) {
-			r.direct("SET a 1")
+		{"time", "3 seconds", after(script(followChain, "a")), func(r *rig) {
+			r.makeChain(200)
 			r.roundTime = 40 * time.Millisecond
 		}},
 	} {
@@ -243,14 +260,14 @@ func TestEvaluationIsStaleIfACompactionMayHaveDroppedItsRecords(t *testing.T) {
 		compact bool
 		want    string
 	}{
-		"compaction after the expiry":  {20, true, "stale"},
+		"compaction after the expiry":  {20, true, ":0\r\n"},
 		"compaction before the expiry": {5, true, ":9000\r\n"},
 		"expiry without a compaction":  {20, false, ":9000\r\n"},
 	} {
 		r := newRig(t)
 		r.do("SADD many"+numbered("%d", 9000), "EXPIRE many 10")
 		r.afterRound = func(*Transaction) bool {
-			if r.rounds == 2 {
+			if r.rounds == 2 && r.attempts == 0 {
 				for i := range r.envs {
 					r.envs[i].NowEpoch += tc.passed
 				}

@@ -3,7 +3,9 @@ package crosstag
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
+	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
@@ -15,14 +17,16 @@ import (
 //
 //	rehearse  mark 'R' commands, where a command of one word names a key to preview
 //	outline   mark 'O' commands, likewise, but strings are returned as if they were empty
-//	fetch     mark 'F' now (flags lower upper rows bytes)...
+//	fetch     mark 'F' now query...
+//	prefetch  mark 'P' now limit query..., answered until the result has limit bytes
+//	query     flags lower upper rows bytes
 //	track     mark 'T' access
 //	writes    mark effects, of which the first may be a note with an access
 //	access    tracker tooMany (name deadline overwritten)...
 //
-// The result of the first four is a header and entries:
+// The result of the first five is a header and entries:
 //
-//	header    flags, u64 Unix milliseconds, u32 bytes of the commands that were rehearsed
+//	header    flags, u64 Unix milliseconds, u32 bytes of the commands or prefetches answered
 //	entry     'p' key value | 'a' key | 's' keysOnly lower upper count (key value)...
 const (
 	payloadMarker = 0xff
@@ -30,6 +34,7 @@ const (
 	kindRehearse = 'R'
 	kindOutline  = 'O'
 	kindFetch    = 'F'
+	kindPrefetch = 'P' // needs clusterversion.FurtherLocks
 	kindTrack    = 'T'
 	prefixLen    = 2
 
@@ -58,17 +63,17 @@ func AccessOf(effects []byte) *redis.Access {
 
 // resultHeader is the part of a result that describes its primary.
 type resultHeader struct {
-	watchBroken    bool // A watched key has changed.
-	tracksExpiry   bool
-	sawCompaction  bool  // A compaction may have dropped records that are alive for the home.
-	nowMillis      int64 // nowMillis is the Unix time, or 0 if that is not confirmed.
-	rehearsedBytes int
+	watchBroken   bool // A watched key has changed.
+	tracksExpiry  bool
+	sawCompaction bool  // A compaction may have dropped records that are alive for the home.
+	nowMillis     int64 // nowMillis is the Unix time, or 0 if that is not confirmed.
+	answeredBytes int
 }
 
 func (h *resultHeader) encode(b []byte) {
 	b[0] = boolByte(h.watchBroken) | boolByte(h.tracksExpiry)<<1 | boolByte(h.sawCompaction)<<2
 	binary.BigEndian.PutUint64(b[1:], uint64(h.nowMillis))
-	binary.BigEndian.PutUint32(b[9:], uint32(h.rehearsedBytes))
+	binary.BigEndian.PutUint32(b[9:], uint32(h.answeredBytes))
 }
 
 func decodeHeader(b []byte) resultHeader {
@@ -80,11 +85,30 @@ func decodeHeader(b []byte) resultHeader {
 // it.
 func NoteCompaction(payload, result []byte, dropped uint32) {
 	d := varint.Decoder{Rest: payload[1:]}
-	if d.Uint() == kindFetch && uint64(dropped) > d.Uint() && len(result) >= headerLen {
+	kind := d.Uint()
+	if (kind == kindFetch || kind == kindPrefetch) && uint64(dropped) > d.Uint() && len(result) >= headerLen {
 		h := decodeHeader(result)
 		h.sawCompaction = true
 		h.encode(result)
 	}
+}
+
+func fetchHeader(kind byte, now uint32) []byte {
+	return varint.Append([]byte{payloadMarker, kind}, uint64(now))
+}
+
+// remainingReads returns a payload without its first commands or prefetches, or nil if none is
+// left. It is a copy, because a message may still refer to the payload.
+func remainingReads(payload []byte, answeredBytes int) []byte {
+	d := varint.Decoder{Rest: payload[prefixLen:]}
+	if payload[1] == kindPrefetch {
+		d.Uint()
+		d.Uint()
+	}
+	if payload[1] == kindFetch || answeredBytes >= len(d.Rest) {
+		return nil
+	}
+	return slices.Concat(payload[:len(payload)-len(d.Rest)], d.Rest[answeredBytes:])
 }
 
 // query asks for the record at lower if rowLimit is 0, and otherwise for a first part of a range.
@@ -92,6 +116,15 @@ type query struct {
 	lower, upper        []byte
 	reverse, keysOnly   bool
 	rowLimit, byteLimit int
+}
+
+// crossesHashKeys reports whether a query is for a range that several partitions may have.
+func (q *query) crossesHashKeys() bool {
+	if q.rowLimit == 0 {
+		return false
+	}
+	hash, _, ok := engine.SplitKey(q.lower)
+	return !ok || bytes.Compare(q.upper, engine.AppendNextHashKey(nil, hash)) > 0
 }
 
 func (q *query) append(dst []byte) []byte {
