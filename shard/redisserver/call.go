@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/membudget"
@@ -481,6 +482,9 @@ func (l *callList) finish(call *Call, text []byte) {
 		return
 	}
 	call.retry.releaseID() // a further request is another write
+	if redis.NeedsCrossTag(text) && l.resendAcrossTags(call) {
+		return
+	}
 	if call.convertReply != nil {
 		var done bool
 		if text, done = call.convertReply(call, text); !done {

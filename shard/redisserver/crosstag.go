@@ -115,6 +115,23 @@ func (l *callList) markRebuiltCrossTag(call *Call) {
 	*l.activeCounter(call)++
 }
 
+// resendAcrossTags repeats a request that has met a key of another hash tag, and so has had no
+// effect. It returns false if the request already was a transaction across partitions.
+func (l *callList) resendAcrossTags(call *Call) bool {
+	var req proto.RedisRequest
+	if req.DecodeArgs(call.Args) != nil || req.CrossTag {
+		return false
+	}
+	req.CrossTag = true
+	call.Args = req.AppendArgs(nil)
+	l.markRebuiltCrossTag(call)
+	if call.isWrite {
+		l.conn.replies.at(call.replyNumber).markCrossTagWrite()
+	}
+	l.sendNext(call)
+	return true
+}
+
 func (l *callList) releaseCrossTag(call *Call) {
 	if x := call.crossTag; x != nil {
 		l.crossTagUses.count(x.hashes, x.isWrite, -1)
@@ -215,9 +232,10 @@ func (c *Conn) mustWaitForCrossTag(cmd *command) bool {
 // placeSpread is transaction.placeCommand for the spread layout.
 func (t *transaction) placeSpread(cmd *command) verdict {
 	if cmd.Route == redis.ToTable {
-		return verdict(cmd.WholeTableError())
+		t.tags.hasSeveral, t.tags.isIncomplete = true, true
+	} else {
+		t.tags.addCommand(cmd)
 	}
-	t.tags.addCommand(cmd)
 	return proceed
 }
 

@@ -131,3 +131,29 @@ func TestBatchWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 		t.Errorf("then %q was sent; replies %q; closed with %v", next.Commands, h.out, h.closed)
 	}
 }
+
+// leavesHashTag is the reply for which redis.NeedsCrossTag is true.
+const leavesHashTag = "-ERR the request uses keys of other hash tags, and must be sent with CrossTag; it had no effect\r\n"
+
+func TestRequestThatLeavesItsHashTagIsResentOnce(t *testing.T) {
+	t.Parallel()
+	for _, pipeline := range []string{"sort a by w*", "sort_ro a get w*", "multi;sort a by w*;exec"} {
+		h := startOnSpread(t, pipeline)
+		h.out = nil
+		if next := h.reply(proto.ErrOK, leavesHashTag); !next.CrossTag || len(h.out) > 0 {
+			t.Fatalf("%s: the second request is %+v; replies %q", pipeline, next, h.out)
+		}
+		if next := h.reply(proto.ErrOK, leavesHashTag); next.Commands != nil || !h.conn.replies.isEmpty() {
+			t.Errorf("%s: the third request is %+v", pipeline, next)
+		}
+	}
+}
+
+func TestTransactionWithATableCommandCrossesTags(t *testing.T) {
+	t.Parallel()
+	h := startOnSpread(t, "multi;dbsize;exec;get a")
+	var req proto.RedisRequest
+	if len(h.sent) != 1 || req.DecodeArgs(h.sent[0].call.Args) != nil || !req.CrossTag {
+		t.Errorf("%d requests, the first is %+v; replies %q", len(h.sent), req, h.out)
+	}
+}

@@ -124,7 +124,11 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	t := c.transaction
 	if cmd.Route == redis.ToTable {
 		// An older primary would fail this command alone, and commit the others.
-		if err := c.server.requireVersion(clusterversion.TableCommandsInTransactions, "'"+cmd.Name+"' in a transaction"); err != nil {
+		gate := clusterversion.TableCommandsInTransactions
+		if c.db.layout.Spread {
+			gate = clusterversion.FurtherLocks
+		}
+		if err := c.server.requireVersion(gate, "'"+cmd.Name+"' in a transaction"); err != nil {
 			return verdict("ERR " + err.Error())
 		}
 	}
