@@ -33,7 +33,7 @@ func TestRedisCommands(t *testing.T) {
 		if c.NoMulti != "" {
 			refused.Row(name, c.NoMulti)
 		} else if c.Route == redis.ToTable {
-			refused.Row(name, "the keys are in many partitions; allowed with `redis.layout=single`")
+			refused.Row(name, "the keys are in many partitions; allowed in the layouts `spread` and `single`")
 		}
 		if c.Has(redis.NoScripts) {
 			noScripts = append(noScripts, name)

@@ -14,8 +14,6 @@ import (
 // locks undeclared keys when they are read. A request for one hash key is stopped at such a key.
 
 const (
-	// NeedsSingle ends the error for a command that the spread layout cannot execute.
-	NeedsSingle = " needs a table with redis.layout=single"
 	// EmptyKey is the error for a collection with the empty name.
 	EmptyKey = emptyKey
 	// ReservedKey is the error for a key with the hash key of intents and decisions.
@@ -28,11 +26,6 @@ const leavesHashTag = "ERR the request uses keys of other hash tags, and must be
 // NeedsCrossTag reports whether a reply says that the request has had no effect, and must be sent
 // again with proto.RedisRequest.CrossTag.
 func NeedsCrossTag(reply []byte) bool { return string(reply) == "-"+leavesHashTag+"\r\n" }
-
-// WholeTableError returns the error for a command on the whole table in a transaction or script.
-func (c *Command) WholeTableError() string {
-	return "ERR " + strings.ToUpper(strings.Replace(c.Name, flushKeys, "flushdb", 1)) + " in a transaction or script" + NeedsSingle
-}
 
 // hiddenKey returns the key that a command with HiddenKeys writes, or nil.
 func (c *Command) hiddenKey(words [][]byte) []byte {

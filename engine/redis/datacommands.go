@@ -46,7 +46,7 @@ var dataCommands = []Command{
 	{Name: "randomkey", Arity: 1, Cost: Constant, Except: drawsByScan, Route: ToTable, Flags: Barrier, Group: "keys", run: randomKey},
 	{Name: "dbsize", Arity: 1, Cost: Constant, Except: countsKeys, Route: ToTable, Flags: Barrier | FreshRoutes, Tips: tipEveryShard + tipSum, Group: "keys", run: countKeys},
 	// A primary cannot see from a request that its script will flush, so a script cannot.
-	{Name: "flushdb", Arity: -1, Cost: Linear, Write: true, writeOnly: true, Route: ToTable, Flags: Barrier | NoScripts, Tips: tipEveryShard + tipAllOK, Group: "keys", substitute: asFlushKeys, Note: "if `redis.flush` allows it"},
+	{Name: "flushdb", Arity: -1, Cost: Linear, Write: true, writeOnly: true, Route: ToTable, Flags: Barrier, Tips: tipEveryShard + tipAllOK, Group: "keys", substitute: asFlushKeys, Note: "if `redis.flush` allows it"},
 	{Name: "flushall", Arity: -1, Write: true, writeOnly: true, Route: ToTable, Flags: Barrier, NoMulti: oneTable, Tips: tipEveryShard + tipAllOK, Group: "keys", Note: "all numbered databases, if `redis.flush` allows it"},
 
 	{Name: "del", Arity: -2, Cost: Linear, Write: true, Keys: allKeys, writeOnly: true, Flags: Releases, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},

@@ -102,3 +102,34 @@ func TestGuardedCommandsDoNotRunWithinOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestScriptFlushesOnlyWithAnAnswerThatIsGuarded(t *testing.T) {
+	b := newBench(t)
+	b.env.RedisSingle = true
+	run := func(source string, answers []byte) (reply string, guarded []*Command) {
+		req := &proto.RedisRequest{HashKey: keystore.Layout{Single: true}.HashKey(nil), Commands: evalCommand("eval", source, "0"), Answers: answers}
+		return b.run(req), new(Inspector).Guarded(req.AppendArgs(nil))
+	}
+	const flush, count = "redis.call('flushdb', 'async') return redis.call('dbsize')", "return redis.call('dbsize')"
+	run("redis.call('set', 'k', 'v')", nil)
+	reply, guarded := run(flush, nil)
+	question, asked := QuestionIn([]byte(reply))
+	if keys, _ := run(count, nil); !asked || guarded != nil || keys != ":1\r\n" {
+		t.Fatalf("without an answer: %q, and %q keys", reply, keys)
+	}
+	answers := question.AppendAnswer(nil, nil)
+	if reply, _ = run("return redis.call('flushdb', 'later')", answers); !strings.Contains(reply, syntaxError) {
+		t.Errorf("with a wrong option: %q", reply)
+	}
+	reply, guarded = run(flush, answers)
+	if reply != ":0\r\n" || len(guarded) != 1 || !guarded[0].Has(Flushes) {
+		t.Errorf("with an answer: %q, and %d guarded commands", reply, len(guarded))
+	}
+}
+
+func TestScriptCannotAskToRunAgain(t *testing.T) {
+	reply := newBench(t).run(&proto.RedisRequest{Commands: evalCommand("eval", "return redis.error_reply(ARGV[1])", "0", leavesHashTag)})
+	if !strings.Contains(reply, leavesHashTag) || NeedsCrossTag([]byte(reply)) {
+		t.Errorf("got %q", reply)
+	}
+}

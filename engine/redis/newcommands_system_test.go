@@ -31,9 +31,6 @@ func compareWith(t *testing.T, socket string, b target, templates ...string) {
 		line := fill(strings.Join(words, " "), r)
 		history = append(history, line)
 		req := request(t, false, line)
-		if b.refuses(req) {
-			continue
-		}
 		if got, want := b.run(req), original.Do(line); got != want {
 			t.Fatalf("%s\n got %q\nwant %q\nafter\n%s", line, got, want, strings.Join(history[max(0, len(history)-15):], "\n"))
 		}

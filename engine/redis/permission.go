@@ -115,9 +115,15 @@ func (in *Inspector) Guarded(args []byte) (found []*Command) {
 	if req.DecodeArgs(args) != nil {
 		return nil // it will not be evaluated
 	}
+	if len(req.Answers) > 0 {
+		_, mayFlush := flushQuestion.AnswerIn(req.Answers)
+		if mayFlush {
+			found = append(found, Find([]byte(flushKeys)))
+		}
+	}
 	first := firstCommand(req.Commands) // nil for an inline command
 	if first != nil && !first.Has(guards) && !req.Together {
-		return nil
+		return found
 	}
 	in.each(req.Commands, func(cmd *Command, _ [][]byte) {
 		if cmd.Has(guards) && !slices.Contains(found, cmd) {

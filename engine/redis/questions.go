@@ -13,8 +13,9 @@ import (
 // they are in its partition. It then stops the request without effect, and replies with a question.
 // The Redis port sends the request again, with the answer in proto.RedisRequest.Answers.
 
-// Question is a command that the Redis port has to answer: INFO, PUBSUB, or FCALL with the name of a
-// function. The answer to the last is the source of the library, or empty if there is none.
+// Question is a command that the Redis port has to answer: INFO, PUBSUB, FLUSHDB, or FCALL with the
+// name of a function. The answer to the last is the source of the library, or empty if there is
+// none.
 type Question struct {
 	Words [][]byte
 	V3    bool
@@ -86,6 +87,24 @@ func (w *Work) ask(q Question) (answer []byte, ok bool) {
 		w.abort(questionPrefix + strconv.Quote(string(text)))
 	}
 	return nil, false
+}
+
+// flushQuestion asks whether a script may flush its table. Any answer says that it may, so a
+// request with one needs the permission of a flush; see Inspector.Guarded.
+var flushQuestion = Question{Words: [][]byte{[]byte("flushdb")}}
+
+// askToFlush returns the reason why a script cannot call FLUSHDB with some options, or else stops
+// the evaluation unless the port has agreed.
+func (w *Work) askToFlush(options [][]byte) (problem string) {
+	err := clusterversion.Require(w.Env.Version, clusterversion.FurtherLocks, "'flushdb' in a script")
+	switch {
+	case err != nil:
+		return "ERR " + err.Error()
+	case !ValidFlushOptions(options):
+		return syntaxError
+	}
+	w.ask(flushQuestion)
+	return ""
 }
 
 // askPort runs a command that only the Redis port can answer.

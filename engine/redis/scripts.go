@@ -174,6 +174,9 @@ func (c *call) runScript(run func(*scriptHost, script.Invocation, *resp.Writer) 
 	err := run(host, in, &out)
 	c.scriptDeadline = time.Time{}
 	c.Out.B, c.Out.V3 = out.B, out.V3
+	if NeedsCrossTag(c.Out.B) { // the port would run the script again
+		c.Out.B = append(c.Out.B[:len(c.Out.B)-len("\r\n")], ".\r\n"...)
+	}
 	c.scriptStopped(err)
 }
 
@@ -235,11 +238,16 @@ func (h *scriptHost) run(words [][]byte) (problem string) {
 	if problem := Authorize(cmd, words, Context{Script: true, ReadOnly: h.readOnly}); problem != "" {
 		return problem
 	}
+	arguments := words[1:]
 	cmd, words = cmd.Substitute(words)
 	if !h.admit(cmd, words) {
 		return ""
 	}
-	if problem = h.route(cmd, words); problem == "" && !h.w.Stopped() {
+	problem = h.route(cmd, words)
+	if problem == "" && cmd.Has(Flushes) && !h.w.Stopped() {
+		problem = h.w.askToFlush(arguments)
+	}
+	if problem == "" && !h.w.Stopped() {
 		h.w.execute(cmd, words)
 	}
 	return problem
@@ -277,7 +285,7 @@ func (h *scriptHost) route(cmd *Command, words [][]byte) (problem string) {
 	case p.Within(h.w.HashKey()):
 		return ""
 	case cmd.Route == ToTable:
-		return "ERR a script can use " + strings.ToUpper(cmd.Name) + " only in a table created with redis.layout=single or spread"
+		return "ERR a script can use " + strings.ToUpper(strings.Replace(cmd.Name, flushKeys, "flushdb", 1)) + " only in a table created with redis.layout=single or spread"
 	}
 	return scriptStrayKey
 }

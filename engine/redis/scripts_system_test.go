@@ -34,9 +34,6 @@ func compareScripts(t *testing.T, newTarget targetMaker) {
 			}
 			command := evalCommand("eval", source, "2", "{t}a", "{t}b", "010", "3", "x")
 			req := &proto.RedisRequest{HashKey: []byte("t"), Commands: command, V3: version == "3"}
-			if b.refuses(req) {
-				continue
-			}
 			original.Do("flushall")
 			original.Send(command)
 			replyOf(t, b, false, "del {t}a {t}b")

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -66,8 +65,6 @@ const (
 	// noTag, which has the same length, so that encoded commands and replies stay valid.
 	benchTag = "{t}"
 	noTag    = "<t>"
-
-	namesSingle = "redis.layout=single"
 )
 
 // spreadCluster has a table for each setting of the notifications, so that no test has to wait
@@ -120,7 +117,6 @@ type spreadTable struct {
 	conn    *redistest.Conn
 	tag     string // stands for benchTag
 	v3      bool
-	plain   bool // it adds no transactions
 	random  *rand.Rand
 
 	watchers   map[string]*redistest.Conn
@@ -152,7 +148,7 @@ func (s *spreadTable) run(req *proto.RedisRequest) string {
 	switch {
 	case req.Together:
 		reply = transact(s.conn, commands)
-	case s.plain || s.random.IntN(4) == 0:
+	case s.random.IntN(4) == 0:
 		s.conn.Send(commands)
 		reply = s.conn.Reply()
 	default:
@@ -176,19 +172,6 @@ func transact(conn *redistest.Conn, commands []byte) (reply string) {
 		return refusal
 	}
 	return reply
-}
-
-// unlockable matches the SORT patterns and the undeclared keys of the comparisons.
-var unlockable = regexp.MustCompile(`\{t\}(\w\*|undeclared)`)
-
-func (s *spreadTable) refuses(req *proto.RedisRequest) bool {
-	if s.tag == benchTag || !unlockable.Match(req.Commands) {
-		return false
-	}
-	if reply := s.run(req); !strings.HasPrefix(reply, "-ERR ") || !strings.Contains(reply, namesSingle) {
-		s.t.Fatalf("%q: got %q, want a refusal", req.Commands, reply)
-	}
-	return true
 }
 
 func (s *spreadTable) rounds(n int) int     { return min(n/4, 1500) }
@@ -233,7 +216,6 @@ func (s *spreadTable) notificationsOf(line string, expected int) string {
 // withoutLibraries is newLibraryBench for the table.
 func (s *spreadTable) withoutLibraries() func(v3 bool, words ...string) string {
 	s.must(s.conn, "function flush")
-	s.plain = true // in a transaction, a function must declare its keys
 	return func(v3 bool, words ...string) string {
 		return s.run(&proto.RedisRequest{Commands: evalCommand(words[0], words[1], words[2:]...), V3: v3})
 	}

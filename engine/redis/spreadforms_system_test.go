@@ -42,7 +42,7 @@ func randomPipeline(r *rand.Rand, templates []string) (lines []string, commands 
 		if r.IntN(6) == 0 {
 			keys := []string{"a", "b", "c", "t", "g", "h", "names", "1", "2", "17", "-3", "abc", "x", "2.5", `"\x00\xff"`}
 			r.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-			add(inScript(line, keys...), line)
+			add(inScript(line, keys[:r.IntN(3)]...), line)
 		} else {
 			add(line, line)
 		}
@@ -114,7 +114,6 @@ func (c *spreadCluster) compareEveryCommand(t *testing.T) {
 	read := untagged(`get s;hgetall h;smembers e;lrange l 0 -1;zrange z 0 -1 withscores;pfcount p;zcard g;xrange x - +;xpending x g;type d`)
 	// These replies describe the server's encodings or depend on the time.
 	ownReply := strings.Fields("dump object memory xinfo scan randomkey")
-	blocksOnSeveral := strings.Fields("blpop bzpopmin blmpop")
 
 	for _, cmd := range Commands() {
 		if cmd.Group == "" || cmd.Route != ToKeys && cmd.Route != ToTable || cmd.Name == "watch" || cmd.Name == "flushall" ||
@@ -124,25 +123,18 @@ func (c *spreadCluster) compareEveryCommand(t *testing.T) {
 		line := untagged(redistest.Sample(t, cmd.Name, "t"))[0]
 		forms := [][]string{{line}, {"multi", "set home 1", line, "exec"}}
 		if !cmd.Has(NoScripts) {
-			forms = append(forms, []string{inScript(line, keys...)})
+			forms = append(forms, []string{inScript(line, keys...)}, []string{inScript(line, "home")}, []string{inScript(line)})
 		}
-		for i, form := range forms {
-			refused := i > 0 && cmd.Route == ToTable || i == 0 && slices.Contains(blocksOnSeveral, cmd.Name)
-			got := pipeline(t, s.conn, slices.Concat(fill, form, read, []string{"exists home"}))[len(fill):]
-			if refused {
-				if reply := strings.Join(got[:len(form)], ""); !strings.Contains(reply, namesSingle) {
-					t.Errorf("%q: got %q, want a refusal", form, reply)
-				}
-				got, form = got[len(form):], nil
-			}
+		for _, form := range forms {
 			lines := slices.Concat(form, read, []string{"exists home"})
+			got := pipeline(t, s.conn, slices.Concat(fill, lines))[len(fill):]
 			want := pipeline(t, original, slices.Concat(fill, lines))[len(fill):]
 			for j, line := range lines {
 				if j == len(form)-1 && slices.Contains(ownReply, cmd.Name) && !strings.Contains(got[j], "\n-") && got[j][0] == want[j][0] {
 					continue
 				}
 				if comparable(line, got[j]) != comparable(line, want[j]) {
-					t.Errorf("%q, %s:\n got %q\nwant %q", forms[i], line, got[j], want[j])
+					t.Errorf("%q, %s:\n got %q\nwant %q", form, line, got[j], want[j])
 				}
 			}
 		}

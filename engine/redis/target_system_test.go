@@ -11,8 +11,6 @@ import (
 // target is the side of a comparison with Redis that is under test: a bench or a spreadTable.
 type target interface {
 	run(req *proto.RedisRequest) string
-	// refuses reports whether a request is out of scope, after checking its refusal.
-	refuses(req *proto.RedisRequest) bool
 	// rounds returns the target's share of n random commands.
 	rounds(n int) int
 
@@ -40,9 +38,8 @@ func replyOf(t *testing.T, s target, v3 bool, line string) string {
 	return shown(s.run(req))
 }
 
-func (b *bench) refuses(*proto.RedisRequest) bool { return false }
-func (b *bench) rounds(n int) int                 { return n }
-func (b *bench) mayBeUnchanged() bool             { return b.work.Idle() }
+func (b *bench) rounds(n int) int     { return n }
+func (b *bench) mayBeUnchanged() bool { return b.work.Idle() }
 
 func (b *bench) notificationsOf(line string, _ int) string {
 	b.doSingle(line)

@@ -78,11 +78,16 @@ func randomKey(c *call) {
 	}
 }
 
-// flushKeys is the internal command that replaces FLUSHDB in a transaction. It deletes every key as
-// DEL does, but without notifications.
+// flushKeys is the internal command that replaces FLUSHDB in a transaction or script. It deletes
+// every key as DEL does, but without notifications.
 const flushKeys = "flushkeys"
 
 func asFlushKeys([][]byte) [][]byte { return [][]byte{[]byte(flushKeys)} }
+
+// ValidFlushOptions reports whether FLUSHDB and FLUSHALL take some arguments.
+func ValidFlushOptions(options [][]byte) bool {
+	return len(options) == 0 || len(options) == 1 && wordIndex(options[0], "sync", "async") >= 0
+}
 
 func deleteAllKeys(c *call) {
 	all := keyFilter{pattern: anyName}

@@ -174,7 +174,7 @@ const (
 	SpreadLayout = v7
 	// FurtherLocks gates, in the spread layout, undeclared keys of other hash tags in scripts and
 	// `SORT` patterns, and `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY` and `FLUSHDB` in scripts and
-	// transactions.
+	// transactions. It also gates `FLUSHDB` in the scripts of the single layout.
 	FurtherLocks = v8
 	// InvalidationBarriers gates the delivery of cache invalidations before a popped element.
 	InvalidationBarriers = v7

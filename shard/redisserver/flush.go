@@ -18,8 +18,7 @@ const flushDisabled = "ERR flushing is disabled on this server, see redis.flush 
 func flushHandler(tables func(*Conn) []*routes.Table) handler {
 	return handler{
 		check: func(c *Conn, cmd *command) verdict {
-			if mode := string(bytes.Join(cmd.words[1:], []byte(" "))); len(cmd.words) > 1 &&
-				!strings.EqualFold(mode, "sync") && !strings.EqualFold(mode, "async") {
+			if !redis.ValidFlushOptions(cmd.words[1:]) {
 				return "ERR syntax error"
 			}
 			if !c.server.AllowFlush {

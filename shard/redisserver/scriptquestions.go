@@ -22,8 +22,8 @@ type scriptUse struct {
 	answers          []byte
 }
 
-// questionPattern matches a source that probably calls INFO or PUBSUB.
-var questionPattern = regexp.MustCompile(`\(\s*["'](?i:info|pubsub)["']`)
+// questionPattern matches a source that probably calls INFO, PUBSUB or FLUSHDB.
+var questionPattern = regexp.MustCompile(`\(\s*["'](?i:info|pubsub|flushdb)["']`)
 
 const (
 	// maxQuestions limits how often a request runs again.
@@ -158,6 +158,11 @@ func (c *Conn) answerQuestion(q redis.Question, done func(scriptResult)) {
 			return
 		}
 		w.Error(string(problem))
+	case name == "flushdb" && !c.server.AllowFlush:
+		done(scriptResult{failure: []byte("-" + flushDisabled + "\r\n")})
+		return
+	case name == "flushdb":
+		auditFlush(c, c.db.table, "started")
 	case name == "info":
 		c.infoForScript(q, done)
 		return
