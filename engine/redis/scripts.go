@@ -205,6 +205,7 @@ type scriptHost struct {
 	readOnly bool
 	unrouted bool // the script declared no key, and has not used one
 	written  int  // bytes of its write commands, which the evaluation may keep
+	samples  replySamples
 }
 
 // admitFlags applies the flags of a script or function, or returns the reason why it cannot run.
@@ -226,8 +227,12 @@ func (h *scriptHost) admitFlags(flags script.Flags, declared bool) (problem stri
 func (h *scriptHost) Call(words [][]byte, v3 bool) (reply []byte, ok bool) {
 	w := h.w
 	w.Out.B, w.Out.V3 = w.Out.B[:0], v3
+	guesses := w.Guesses
 	if problem := h.run(words); problem != "" {
 		w.Out.Error(problem)
+	}
+	if w.CrossTag {
+		h.sampleReply(words, w.Guesses != guesses)
 	}
 	return w.Out.B, !w.Stopped()
 }

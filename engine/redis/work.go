@@ -16,6 +16,9 @@ type Work struct {
 	Trial bool
 	// Locked, unless nil, lets a request use several hash keys, and accepts those that it has.
 	Locked func(hashKey []byte) bool
+	// Guesses counts the reads that the store of such a request has answered with a guess. It must
+	// discard an evaluation with any.
+	Guesses int
 	// Cancelled, unless nil, is polled while a script computes, and stops it; see Cancellable.
 	Cancelled func() bool
 

@@ -16,14 +16,20 @@ import (
 
 // The credit is in the units of recordCache.cost, which do not depend on a clock.
 const (
-	initialCredit = 4000
-	creditPerMiss = 25
-	restartCost   = 100
+	initialCredit  = 100_000
+	creditPerPause = 200
+	creditPerGuess = 25
+	restartCost    = 1000
+	// An evaluation off the loop pauses for its first misses, since most have no others.
+	missesBeforeGuess = 3
 	// scriptPollCost is the work of a script between two calls of redis.Work.Cancelled.
 	scriptPollCost = 2000
-	// maxIdlePolls ends a guessing script that computes without a miss, because it may never end.
-	maxIdlePolls = 2
-	// maxGuessBytes bounds the keys that a run collects.
+	// maxIdleCost ends a guessing run that works without a new miss, because it may never end.
+	maxIdleCost = 3 * scriptPollCost
+	// One with endless misses ends at guessGrowth times those of the earlier runs, but at least
+	// minGuesses, or when their keys have maxGuessBytes.
+	minGuesses    = 4096
+	guessGrowth   = 8
 	maxGuessBytes = 8 << 20
 )
 
@@ -49,10 +55,11 @@ var (
 
 // guesses is the state of a run that has assumed a record to be absent.
 type guesses struct {
-	records map[string]bool // records has the raw keys of those.
-	keys    map[string]bool // keys has the prefixes of the keys of which nothing is known.
-	bytes   int             // bytes is the total size of records.
-	polls   int             // polls is evaluation.polls at the latest guess.
+	records   map[string]bool // records has the raw keys of those.
+	keys      map[string]bool // keys has the prefixes of the keys of which nothing is known.
+	bytes     int             // bytes is the total size of records.
+	cost      int             // cost is the runCost at the latest new miss.
+	maxMisses int
 }
 
 // fetch is recordCache.fetch.
@@ -60,7 +67,7 @@ func (e *evaluation) fetch(q query) (engine.Outcome, error) {
 	if q.crossesHashKeys() {
 		return e.fetchFromAll(q)
 	}
-	mayGuess := e.guesses != nil || q.rowLimit == 0 && e.mayExtend && e.credit >= e.runCost()
+	mayGuess := e.mayGuess(&q)
 	if !mayGuess && e.work.OnLoop() {
 		return engine.WouldBlock, nil
 	}
@@ -72,7 +79,7 @@ func (e *evaluation) fetch(q query) (engine.Outcome, error) {
 		return e.guess(s, q)
 	}
 	e.misses++
-	e.credit += creditPerMiss
+	e.credit += creditPerPause
 	readsAhead := e.missBytes < maxReadAheadBytes
 	if readsAhead && e.misses > 1 && q.rowLimit > 0 && q.rowLimit < readAheadRows {
 		q.rowLimit, q.byteLimit = readAheadRows, readAheadBytes
@@ -89,6 +96,16 @@ func (e *evaluation) fetch(q query) (engine.Outcome, error) {
 	}
 	e.missBytes += e.loadPendingEntries()
 	return engine.Found, nil
+}
+
+func (e *evaluation) mayGuess(q *query) bool {
+	switch {
+	case e.guesses == nil:
+		return q.rowLimit == 0 && e.mayExtend && e.credit >= e.runCost() && (e.work.OnLoop() || e.misses >= missesBeforeGuess)
+	case q.rowLimit > 0 && e.locksTable: // a listing would otherwise start again after each range
+		return e.guesses.keys[string(keystore.KeyPrefix(q.lower))]
+	}
+	return true
 }
 
 // recordsAfter returns the query for the next records of the key with a prefix.
@@ -140,28 +157,29 @@ func (e *evaluation) runCost() int {
 // pollScript is redis.Work.Cancelled.
 func (e *evaluation) pollScript() (stop bool) {
 	e.polls++
-	return e.guesses != nil && e.polls-e.guesses.polls > maxIdlePolls
+	return e.guesses != nil && e.runCost()-e.guesses.cost > maxIdleCost
 }
 
 // guess collects a query, and returns NotFound if the run can go on without the answer. It cannot
 // for a range of a key that exists, which would contradict the key's head.
 func (e *evaluation) guess(s *share, q query) (engine.Outcome, error) {
 	if e.guesses == nil {
-		e.guesses = &guesses{records: map[string]bool{}, keys: map[string]bool{}}
+		e.guesses = &guesses{records: map[string]bool{}, keys: map[string]bool{}, maxMisses: max(minGuesses, guessGrowth*e.misses)}
 	}
 	g, prefix, isRange := e.guesses, keystore.KeyPrefix(q.lower), q.rowLimit > 0
+	e.work.Guesses++
 	if isRange && g.keys[string(prefix)] || !isRange && g.records[string(q.lower)] {
 		return engine.NotFound, nil
 	}
 	e.misses++
-	e.credit += creditPerMiss
+	e.credit += creditPerGuess
 	if s.guesses == nil {
 		limit := min(maxReadAheadBytes/int(s.hashRange.Count), maxRoundBytes)
 		s.guesses = varint.Append(fetchHeader(kindPrefetch, e.env.ConfirmedNow()), uint64(limit))
 	}
 	s.guesses = q.append(s.guesses)
-	g.bytes, g.polls = g.bytes+len(q.lower), e.polls
-	if isRange || g.bytes > maxGuessBytes {
+	g.bytes, g.cost = g.bytes+len(q.lower), e.runCost()
+	if isRange || g.bytes > maxGuessBytes || e.misses > g.maxMisses {
 		return engine.Failed, errRestart
 	}
 	g.records[string(q.lower)] = true

@@ -47,12 +47,14 @@ func TestLoopsOverKeysAndMembersNeedFewRoundTrips(t *testing.T) {
 		{script("for _, id in ipairs(redis.call('smembers', KEYS[1])) do redis.call('hset', 'item' .. id, 'f', id) end return 1", "ids"), ":1\r\n"},
 		{script("local n = 0 for i = 0, 2999 do n = n + #redis.call('hgetall', 'item' .. i) end return n"), ":6000\r\n"},
 		{script("local n = 0 for i = 1, 2999, 7 do n = n + redis.call('sismember', KEYS[1], i) end return n", "ids"), ":429\r\n"},
+		{script("local n = 0 for i = 0, 2999 do n = n + redis.call('hget', 'item' .. i, 'f') * redis.call('get', 'weight' .. i) end return n"), ":4498500\r\n"},
+		{script("local i = 0 while redis.call('exists', 'item' .. i) == 1 do i = i + 1 end return i"), ":3000\r\n"},
 		{encode("SINTERCARD 2 few ids"), ":199\r\n"},
 		{encode("SORT ids BY weight* GET item*->f DESC LIMIT 0 1"), "*1\r\n$3\r\n999\r\n"},
 		{script("local n = 0 for i = 0, 2999 do n = n + redis.call('del', 'item' .. i) end return n"), ":3000\r\n"},
 	} {
 		got := r.run(c.commands, false)
-		if got != c.want || r.rounds > 10 || r.attempts != 1 {
+		if got != c.want || r.rounds > 15 || r.attempts != 1 {
 			t.Errorf("%.90q: got %.80q after %d round trips and %d attempts, want %q", c.commands, got, r.rounds, r.attempts, c.want)
 		}
 	}
