@@ -55,6 +55,9 @@ type Env struct {
 	MaxWrite int
 	// NewClaim reserves the memory of scripts and large write commands; nil: no limit.
 	NewClaim func() Claim
+	// CountOversized, unless nil, gets the description of each Redis request in the single layout
+	// that the spread layout would refuse for its size. Any goroutine may call it.
+	CountOversized func(example string)
 	// MaxMemory is limits.max_memory in bytes; 0: no limit.
 	MaxMemory int
 	// ScriptTime is timelimit.Limits.Script; 0: its default.

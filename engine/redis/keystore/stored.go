@@ -41,6 +41,8 @@ type Stored struct {
 	Room rrdb.Room
 	// ReplyRoom, if set, is asked for the memory of the reply alone.
 	ReplyRoom rrdb.Room
+	// Metered makes the evaluation measure its reads for SpreadSizes. Begin clears it.
+	Metered bool
 
 	// Spent is the work done so far, in units of about a microsecond.
 	Spent int
@@ -53,6 +55,8 @@ type Stored struct {
 
 	soonestExpire uint32 // see noteExpiry
 	liveUntil     int64
+	meteredBytes  int // the size of the records read, without meteredValues
+	meteredValues int // the size of the values that were looked up, such as strings
 
 	running  int   // nesting depth of commands
 	walked   int   // rows read
@@ -81,6 +85,7 @@ type part struct {
 // reset prepares s for an evaluation.
 func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
+	s.Metered, s.meteredBytes, s.meteredValues = false, 0, 0
 	s.Spent, s.running, s.walked, s.kept, s.bytes, s.buffered, s.granted = 0, 0, 0, 0, 0, 0, 0
 	s.scratch, s.searched, s.liveUntil, s.replying = s.scratch[:0], 0, 0, 0
 }
@@ -106,6 +111,10 @@ func (s *Stored) Visited() int { return s.walked }
 // fetch returns a stored value, valid until the next evaluation.
 func (s *Stored) fetch(key []byte) (value []byte, exist bool) {
 	value, exist = s.lookup(key)
+	if s.Metered {
+		s.meterRead(key, 1, len(key))
+		s.meteredValues += len(value)
+	}
 	s.Charge(costGet + len(value)/BytesPerUnit)
 	return value, exist
 }
@@ -214,6 +223,9 @@ func (w *Tx) walk(p part, visit func(key, value []byte) bool) {
 		s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit)
 		if s.Stopped() {
 			return
+		}
+		if c := rows.Cursor(); s.Metered && c.Next() {
+			s.meterRead(c.Key, rows.Len(), rows.Bytes())
 		}
 		for c := rows.Cursor(); c.Next(); {
 			if !visit(c.Key, c.Value) {
