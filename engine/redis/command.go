@@ -46,7 +46,11 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	if engine.IsTransactionHashKey(req.HashKey) {
 		w.abort(ReservedKey)
 	} else if w.Spend(len(req.Commands) / keystore.BytesPerUnit) {
+		w.Metered = w.Env.RedisSingle && !w.OnLoop() && w.Env.CountOversized != nil
 		w.evaluate(req)
+		if w.Metered {
+			w.countIfOversized(req)
+		}
 	}
 	w.end()
 }
@@ -80,6 +84,9 @@ func (w *Work) transaction(commands []byte) {
 		}
 		if words := w.parser.Words; len(words) == 3 && string(words[0]) == Watched {
 			count--
+			if w.Metered {
+				w.usage.addKey(words[1])
+			}
 			if !w.Unmodified(words[1], words[2]) {
 				w.Out.NullArray()
 				return
@@ -139,6 +146,9 @@ func (w *Work) layout() keystore.Layout {
 
 // execute runs a command that is authorized and whose keys the request may use.
 func (w *Work) execute(cmd *Command, words [][]byte) {
+	if w.Metered {
+		w.usage.addCommand(cmd, words)
+	}
 	w.Enter()
 	defer w.Leave()
 	defer w.CountLookups(w.CountLookups(cmd.countsLookups(words)))

@@ -27,6 +27,7 @@ type Work struct {
 	watchState
 
 	memory       workMemory
+	usage        keyUsage
 	parser       resp.Parser
 	skipped      []DueHash
 	outermost    call // saves an allocation for each command that is not nested
