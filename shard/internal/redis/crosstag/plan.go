@@ -137,7 +137,7 @@ func (p *plan) addCommand(words [][]byte, write bool) (isWritingScript bool) {
 	}
 	at, problem := cmd.Place(spreadLayout, words)
 	writes, script := cmd.Writes(words), cmd.Group == redis.ScriptGroup
-	p.readsStrings = p.readsStrings || !ignoresStrings(cmd, words)
+	p.readsStrings = p.readsStrings || !cmd.IgnoresStrings(words)
 	p.mayAdd = p.mayAdd || cmd.MayAdd(words)
 	switch {
 	case problem != "":
@@ -158,16 +158,6 @@ func (p *plan) addCommand(words [][]byte, write bool) (isWritingScript bool) {
 		p.lockKey(at.First, writes).addRehearsal(p.words...)
 	}
 	return script && writes
-}
-
-// ignoresStrings reports whether a command has the same result whatever the values of its keys are.
-// Deleting or replacing many large strings would otherwise exceed MaxReadBytes.
-func ignoresStrings(cmd *redis.Command, words [][]byte) bool {
-	switch cmd.Name {
-	case "del", "unlink", "exists", "touch", "type", "mset", "setex", "psetex", "publish":
-		return true
-	}
-	return cmd.Name == "set" && !cmd.NeedsRead(words)
 }
 
 // addByKey adds a command that treats each key by itself, such as MGET or MSET.
