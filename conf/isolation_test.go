@@ -70,7 +70,7 @@ var (
 // The remote commands and HTTP paths that answer without permissions on the cluster. None of the
 // answers may mention the secret table. wantRestoreDenied tests the refusals of restore.check.
 var (
-	openCommands = strings.Fields("help whoami backup.list jobs meta-servers restore.check")
+	openCommands = strings.Fields("help whoami backup.list jobs meta-servers replica.query-oversized restore.check")
 	openPaths    = strings.Fields(`/ /version /ready /recentStartTime /envs/list /console/ /meta/apps /api/v1/login /api/v1/logout
 		/api/v1/me /api/v1/metas /api/v1/overview /api/v1/map`)
 )

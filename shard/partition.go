@@ -97,6 +97,7 @@ type partition struct {
 	scanners rrdb.Scans
 
 	throttled struct{ reads, writes meter.Throttled }
+	oversized oversizedRequests
 	txnStats  transactions.Stats
 }
 
@@ -129,7 +130,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.setSlowAfter()
 	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.redisWrite()}
 	p.env.NewClaim, p.env.MaxMemory = p.newScriptClaim, sh.opts.Limits.maxMemory()
-	p.env.ScriptTime = sh.opts.Limits.Time.Script
+	p.env.ScriptTime, p.env.CountOversized = sh.opts.Limits.Time.Script, p.oversized.add
 	return p
 }
 

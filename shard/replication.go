@@ -160,6 +160,7 @@ func (p *partition) roleChanged() {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
 			p.receipts.lead()
+			p.oversized.primarySince = p.shard.node.clock.Now()
 			p.env.Watches, p.env.KeyCache = p.writes.NewWatches(rand.Uint64()), keycache.New()
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
 			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {

@@ -187,6 +187,7 @@ func (m *snapshotAsked) describe(p *partition) {
 	r.Kinds.Copy(&p.meter)
 	r.ThrottledReads, r.ThrottledWrites = p.throttled.reads, p.throttled.writes
 	r.Transactions, r.InDoubt = p.txnStats.Counters(), health.Awaited(p.gpid.App, p.txns.Doubts(time.Second))
+	r.Transactions.Oversized = p.oversized.count.Load()
 	if _, known := s.Accounts[p.gpid.App]; !known {
 		s.Accounts[p.gpid.App] = monitor.Account{Table: r.Table, Stats: p.account.Stats(p.shard.clock()), Restricted: p.account.Restricted()}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/access"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
@@ -65,6 +66,8 @@ type Replica interface {
 	Alone() bool // there is no other member
 	Compactions() *compaction.History
 	Hot(t proto.HotkeyType) *hotkey.Counter
+	Oversized() string                    // the requests that are too large for spread, as JSON
+	VisibleTo(who *access.Principal) bool // who may see the names of its keys
 
 	// KeepCheckpoint starts a checkpoint that is retained. It returns false if one is in progress.
 	KeepCheckpoint() bool

@@ -83,6 +83,7 @@ func Commands() map[string]Command {
 		"replica.kill_partition":     {control, "Kill partitions by (all, one app, one partition); those of one member are left alone", "[app_id [partition_index]]", (*Server).killPartitions},
 		"replica.query-app-envs":     {settings, "Query app envs on the underlying storage engine", idsUsage, (*Server).queryAppEnvs},
 		"replica.query-compact":      {settings, "Query full compact status on the underlying storage engine", idsUsage, (*Server).queryCompact},
+		"replica.query-oversized":    {proto.NeedLogin, "the Redis requests that are too large for the spread layout, in tables that the user may read", idsUsage, (*Server).queryOversized},
 		"replica.query-progress":     {settings, "Query the progress of decrees, including both local writes and duplications", idsUsage, (*Server).queryProgress},
 		"replica.trigger-checkpoint": {control, "Trigger replicas to do checkpoint by app_id or app_id.partition_id", idsUsage, (*Server).triggerCheckpoints},
 	}
@@ -280,7 +281,7 @@ func (s *Server) eachReplica(home Loop, c *session.Call, args []string, line fun
 	s.AskAll(home, func(i int, l Loop) {
 		l.Each(func(r Replica) {
 			info := r.Info()
-			if !set.has(info.PID) || !r.Open() {
+			if !set.has(info.PID) || !r.Open() || !r.VisibleTo(call.Who) {
 				return
 			}
 			role := map[proto.PartitionStatus]string{proto.PSPrimary: "P", proto.PSSecondary: "S"}[info.Status]
@@ -342,6 +343,10 @@ func (s *Server) queryCompact(home Loop, c *session.Call, args []string) {
 		}
 		return string(text)
 	})
+}
+
+func (s *Server) queryOversized(home Loop, c *session.Call, args []string) {
+	s.eachReplica(home, c, args, Replica.Oversized)
 }
 
 func (s *Server) triggerCheckpoints(home Loop, c *session.Call, args []string) {

@@ -4,10 +4,12 @@ package meter
 type Transactions struct {
 	ConditionsFailed, LockConflicts, Restarts uint64
 	Waits, WaitNanos, Timeouts                uint64
+	// Oversized counts the requests in the single layout that would be too large as transactions.
+	Oversized uint64
 }
 
-func (t *Transactions) counters() [6]*uint64 {
-	return [...]*uint64{&t.ConditionsFailed, &t.LockConflicts, &t.Restarts, &t.Waits, &t.WaitNanos, &t.Timeouts}
+func (t *Transactions) counters() [7]*uint64 {
+	return [...]*uint64{&t.ConditionsFailed, &t.LockConflicts, &t.Restarts, &t.Waits, &t.WaitNanos, &t.Timeouts, &t.Oversized}
 }
 
 // Includes reports whether no counter is lower than that of old.

@@ -26,4 +26,5 @@ func transactionFamilies(f *export.Families, table string, t meter.Transactions,
 	counter("pegasus_table_lock_waits_total", "Transactions, reads and writes that have waited for a lock.", float64(t.Waits))
 	counter("pegasus_table_lock_wait_seconds_total", "Duration of the waits for locks.", float64(t.WaitNanos)*1e-9)
 	counter("pegasus_table_lock_timeouts_total", "Waits for locks that were given up.", float64(t.Timeouts))
+	counter("pegasus_table_redis_oversized_requests_total", "Redis requests in the single layout that the spread layout would refuse for their size.", float64(t.Oversized))
 }
