@@ -42,6 +42,7 @@ const (
 
 func setLayoutCommand(s *cli.Shell) *cobra.Command {
 	var partitions int32
+	var force bool
 	cmd := s.Command(cli.GroupTables, "set_layout <table> <single|spread|slots|none>", "change the Redis layout of a table: it is copied while it serves", func(c *cli.Call, args []string) error {
 		layout := args[1]
 		switch {
@@ -75,6 +76,11 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 		}
+		if layout == proto.LayoutSpread && r.info.RedisLayout() == proto.LayoutSingle && !force {
+			if err := r.refuseOversized(); err != nil {
+				return err
+			}
+		}
 		effect := "get other hash keys, which native clients notice"
 		if sameHashKeys(r.info.RedisLayout(), layout) {
 			effect = "be copied with their hash keys"
@@ -88,6 +94,7 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 		return c.Done("table %s has the layout %s and a partition count of %d; %s", r.table, args[1], r.partitions, r.summary())
 	})
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions, a power of two; default: 1 for single, otherwise as many as now and at least 4")
+	cmd.Flags().BoolVar(&force, "force", false, "change from single to spread although the table has had requests that are too large for spread")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 1 {
 			return []string{proto.LayoutSingle, proto.LayoutSpread, proto.LayoutSlots, noLayout}, cobra.ShellCompDirectiveNoFileComp
