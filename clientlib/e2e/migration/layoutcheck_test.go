@@ -55,6 +55,10 @@ func (m *move) layoutCheck() {
 	check(0, "spread")
 	m.redis.Must("EVAL", "return 1", 0)
 	check(5, "undecided, warning EVAL")
-	monitored(`EVAL "return redis.call('mget', 'a', 'b')" 2 a b`, 0, "spread")
-	monitored(`EVAL "return redis.call('mget', 'a', 'b')" 1 a`, 5, "single, problem EVAL")
+	const script = `EVAL "return redis.call('mget', 'a', 'b')" 1 a`
+	monitored(script, 5, "undecided, warning EVAL") // the first script is still unknown
+	m.redis.Must("SCRIPT", "FLUSH")
+	monitored(script, 0, "spread")
+	m.redis.Must("SETRANGE", "b", 17<<20, "v")
+	monitored(script, 5, "undecided, warning EVAL, warning MGET, warning RENAME")
 }

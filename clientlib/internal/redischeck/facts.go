@@ -19,6 +19,7 @@ import (
 type Facts struct {
 	Version string
 	Cluster bool
+	Replica bool
 	// Commands has the commands that were called since the server's start or CONFIG RESETSTAT.
 	Commands map[string]Use
 	Keys     map[int]int64 // by database
@@ -26,8 +27,10 @@ type Facts struct {
 
 	Scanned, Tagged int64 // keys; Tagged have a hash tag
 	Unfit           []KeyGroup
+	Sizes           Sizes
 
 	Libraries     int64
+	Scripts       int64 // cached scripts and functions
 	Modules       []string
 	Eviction      string // the policy, if the server can evict
 	Evicted       int64
@@ -122,6 +125,7 @@ func parseFacts(reply resp.Reply) *Facts {
 	f := &Facts{
 		Version: info["redis_version"], Cluster: info["cluster_enabled"] == "1", Commands: map[string]Use{}, Keys: redisconn.Keyspace(info),
 		Libraries: number("number_of_libraries"), Evicted: number("evicted_keys"),
+		Replica: info["role"] == "slave", Scripts: number("number_of_cached_scripts") + number("number_of_functions"),
 	}
 	if policy := info["maxmemory_policy"]; number("maxmemory") > 0 && policy != "noeviction" {
 		f.Eviction = policy

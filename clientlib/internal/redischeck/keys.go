@@ -110,7 +110,7 @@ func (s *keyScan) check(keys []key) error {
 	long := slices.DeleteFunc(slices.Clone(keys), func(k key) bool { return k.length <= maxMeasured })
 	keys, err = s.filter(slices.DeleteFunc(keys, func(k key) bool { return k.length > maxMeasured }),
 		func(k *key) wholekey.Command { return wholekey.Words("MEMORY", "USAGE", k.name, "SAMPLES", 0) },
-		func(_ *key, r resp.Reply) bool { return r.IsError() || r.Int() > int64(s.options.MaxWrite) })
+		s.checkUsage)
 	for _, k := range append(keys, long...) {
 		if err == nil {
 			err = s.checkElements(&k)
@@ -167,9 +167,12 @@ func (s *keyScan) checkType(k *key, r resp.Reply) bool {
 }
 
 func (s *keyScan) checkLength(k *key, r resp.Reply) bool {
-	switch k.length = r.Int(); {
-	case k.kind != keystore.KindString:
+	k.length = r.Int()
+	if k.kind != keystore.KindString {
 		return true
+	}
+	s.facts.Sizes.add(k, k.length)
+	switch {
 	case k.length > int64(keystore.MaxItem(k.kind, s.options.MaxWrite)):
 		s.report(Problem, k.name, "a string may have %d bytes", keystore.MaxItem(k.kind, s.options.MaxWrite))
 	case k.length > keystore.MaxString:
@@ -177,6 +180,14 @@ func (s *keyScan) checkLength(k *key, r resp.Reply) bool {
 	case k.length > int64(s.options.MaxWrite):
 		s.report(Warning, k.name, "it is imported, but one SET can write only %d bytes (limits.max_write)", s.options.MaxWrite)
 	}
+	return false
+}
+
+func (s *keyScan) checkUsage(k *key, r resp.Reply) bool {
+	if r.IsError() || r.Int() > int64(s.options.MaxWrite) {
+		return true
+	}
+	s.facts.Sizes.add(k, r.Int())
 	return false
 }
 
@@ -200,6 +211,7 @@ func (s *keyScan) checkElements(k *key) error {
 			total, largest = total+size, max(largest, size)
 		}
 	}
+	s.facts.Sizes.add(k, int64(total))
 	if most := keystore.MaxItem(k.kind, s.options.MaxWrite); largest+len(k.name) > most {
 		s.report(Problem, k.name, "it has an element of more than %d bytes (limits.max_write)", most)
 	} else if total > keystore.MaxReply {

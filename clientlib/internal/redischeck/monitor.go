@@ -1,9 +1,10 @@
 package redischeck
 
 import (
-	"bytes"
 	"context"
+	"crypto/sha1"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,32 +14,24 @@ import (
 	"pegasus/clientlib/internal/redisconn"
 	"pegasus/clientlib/internal/wholekey"
 	"pegasus/engine/redis"
-	"pegasus/engine/redis/keystore"
 )
 
 // Sample summarizes the commands that MONITOR has shown. Unlike the statistics, they have keys.
 type Sample struct {
-	// Calls counts the commands by name.
-	Calls    map[string]int64
-	Refusals []Refusal
+	// Largest has the most keys and bytes of a call, by command. A transaction is a call of EXEC.
+	Largest map[string]Call
+	// Scripts has the SHA-1 or name of each script or function whose commands were shown.
+	Scripts map[string]bool
 }
 
-// Refusal counts the calls of a command in one database that the spread layout would refuse.
-type Refusal struct {
-	Command string
-	DB      int
-	Why     string
-	Count   int64
-	Example string // of the first call; it has names, but no values
+// Call is the size of a command, or of a transaction or script with its commands.
+type Call struct {
+	Command     string
+	Keys, Bytes int64 // Keys is anyKeys or more if it may use them all.
+	Truncated   bool  // MONITOR has left out arguments.
 }
 
-// The uses that only the single layout allows, as the end of a sentence about a call.
-const (
-	usesUndeclaredKey = "uses a key whose hash tag it has not declared"
-	usesWholeTable    = "contains a command on the whole table"
-	blocksAcrossTags  = "blocks on keys of several hash tags"
-	sortsByOtherTags  = "has a BY or GET pattern outside the hash tag of its key"
-)
+const anyKeys = math.MaxInt32
 
 // pingInterval keeps the connection to an idle server within its I/O timeout.
 const pingInterval = 10 * time.Second
@@ -79,23 +72,19 @@ func monitor(ctx context.Context, s *redisconn.Server, o *Options) (*Sample, err
 	}
 }
 
-// sampler applies the rules of the spread layout to the output of MONITOR.
+// sampler measures the calls in the output of MONITOR.
 type sampler struct {
 	Sample
-	skipped []int
-	// transactions has the clients between MULTI and its end, and whether a refusal was counted.
-	transactions map[string]bool
-	script       script
-}
-
-// script is the script whose commands follow. Redis shows them directly after its call.
-type script struct {
-	command string // empty if there is none, or its refusal was counted
-	tags    []string
+	skipped      []int
+	transactions map[string]*Call // by client, from MULTI on
+	// script identifies the latest script, and callers has its call and that of its transaction.
+	// Redis shows the commands of a script directly after its call.
+	script  string
+	callers []*Call
 }
 
 func newSampler(skipped []int) *sampler {
-	return &sampler{Sample: Sample{Calls: map[string]int64{}}, skipped: skipped, transactions: map[string]bool{}}
+	return &sampler{Largest: map[string]Call{}, Scripts: map[string]bool{}, skipped: skipped, transactions: map[string]*Call{}}
 }
 
 // monitored is a line such as `+1.5 [0 127.0.0.1:5000] "get" "k"`.
@@ -127,103 +116,51 @@ func (s *sampler) take(line string) {
 	if !ok {
 		return
 	}
-	inScript := m.client == "lua"
-	if !inScript {
-		s.script = script{}
+	if m.client != "lua" {
+		s.script, s.callers = "", nil
+	} else if s.script != "" {
+		s.Scripts[s.script] = true
 	}
 	c := redis.FindPublic(m.words[0])
 	switch {
 	case c == nil || !c.AcceptsArity(len(m.words)):
 		return
 	case c.Name == "multi":
-		s.transactions[m.client] = false
+		s.transactions[m.client] = &Call{Command: "exec"}
 	case c.Name == "exec" || c.Name == "discard" || c.Name == "reset":
 		delete(s.transactions, m.client)
+		return
+	}
+	calls := append([]*Call{{Command: c.Name}}, s.callers...)
+	if transaction := s.transactions[m.client]; transaction != nil {
+		calls = append(calls, transaction)
+	}
+	if c.Name == "eval" || c.Name == "eval_ro" {
+		s.script, s.callers = fmt.Sprintf("%x", sha1.Sum(m.words[1])), calls
+	} else if runsScript(c) {
+		s.script, s.callers = strings.ToLower(string(m.words[1])), calls
 	}
 	if slices.Contains(s.skipped, m.db) {
 		return
 	}
-	s.Calls[c.Name]++
-	if pattern := foreignPattern(c, m.words); pattern != nil {
-		s.refuse(c.Name, m.db, sortsByOtherTags, fmt.Sprintf("%.100q", pattern))
-	}
-	if inScript {
-		s.takeOfScript(c, &m)
-	} else {
-		s.takeOfClient(c, &m)
+	keys, size := measure(c, m.words)
+	truncated := strings.Contains(line, ` more bytes)"`) || strings.Contains(line, ` more arguments)"`) // see redis.Abbreviate
+	for _, call := range calls {
+		call.Keys, call.Bytes = call.Keys+keys, call.Bytes+size
+		old := s.Largest[call.Command]
+		s.Largest[call.Command] = Call{call.Command, max(old.Keys, call.Keys), max(old.Bytes, call.Bytes), old.Truncated || truncated}
 	}
 }
 
-func (s *sampler) takeOfClient(c *redis.Command, m *monitored) {
-	switch counted, inTransaction := s.transactions[m.client]; {
-	case runsScript(c):
-		s.script.command = c.Name
-		for _, key := range keysOf(c, m.words) {
-			s.script.tags = append(s.script.tags, string(keystore.HashKey(key)))
-		}
-	case inTransaction && !counted && c.Route == redis.ToTable:
-		s.transactions[m.client] = true
-		s.refuse("exec", m.db, usesWholeTable, shown(c.Name))
-	case !inTransaction && waitsForAnyKey(c) && c.Blocks(m.words):
-		keys := keysOf(c, m.words)
-		if i := slices.IndexFunc(keys, func(key []byte) bool { return !sameTag(key, keys[0]) }); i > 0 {
-			s.refuse(c.Name, m.db, blocksAcrossTags, fmt.Sprintf("%.100q and %.100q", keys[0], keys[i]))
+// measure counts the keys of a command, and each argument as a record of the longest key.
+func measure(c *redis.Command, words [][]byte) (keys, size int64) {
+	overhead := int64(0)
+	c.EachUsedKey(words, func(key []byte) { keys, overhead = keys+1, max(overhead, recordOverhead(key)) })
+	for _, word := range words {
+		size += int64(len(word)) + overhead
+		if c.Route == redis.ToTable || strings.HasPrefix(c.Name, "sort") && slices.Contains(word, '*') {
+			keys = anyKeys
 		}
 	}
-}
-
-func (s *sampler) takeOfScript(c *redis.Command, m *monitored) {
-	if s.script.command == "" {
-		return
-	}
-	if c.Route == redis.ToTable {
-		s.refuse(s.script.command, m.db, usesWholeTable, shown(c.Name))
-		s.script = script{}
-		return
-	}
-	for _, key := range keysOf(c, m.words) {
-		switch tag := string(keystore.HashKey(key)); {
-		case len(s.script.tags) == 0: // a script without declared keys may use one hash tag
-			s.script.tags = []string{tag}
-		case !slices.Contains(s.script.tags, tag):
-			s.refuse(s.script.command, m.db, usesUndeclaredKey, fmt.Sprintf("%.100q", key))
-			s.script = script{}
-			return
-		}
-	}
-}
-
-func (s *sampler) refuse(command string, db int, why, example string) {
-	i := slices.IndexFunc(s.Refusals, func(r Refusal) bool { return r.Command == command && r.DB == db && r.Why == why })
-	if i < 0 {
-		i, s.Refusals = len(s.Refusals), append(s.Refusals, Refusal{Command: command, DB: db, Why: why, Example: example})
-	}
-	s.Refusals[i].Count++
-}
-
-func keysOf(c *redis.Command, words [][]byte) (keys [][]byte) {
-	c.EachKey(words, func(i int) bool {
-		keys = append(keys, words[i])
-		return true
-	})
-	return keys
-}
-
-func sameTag(a, b []byte) bool { return bytes.Equal(keystore.HashKey(a), keystore.HashKey(b)) }
-
-// foreignPattern returns a pattern of SORT that may name keys of another hash tag, or nil.
-func foreignPattern(c *redis.Command, words [][]byte) []byte {
-	for i := 2; sorts(c) && i+1 < len(words); i++ {
-		switch strings.ToLower(string(words[i])) {
-		case "store":
-			i++
-		case "by", "get":
-			i++
-			prefix, _, starred := bytes.Cut(words[i], []byte("*"))
-			if tagged := len(keystore.HashKey(prefix)) < len(prefix); starred && !(tagged && sameTag(prefix, words[1])) {
-				return words[i]
-			}
-		}
-	}
-	return nil
+	return keys, size
 }

@@ -37,8 +37,8 @@ Existing keys are replaced. What cannot be taken, such as a module type, is name
 
 --check only reads a live server: its command statistics, databases, keys and settings. It lists the uses that would
 not work in the tables, or without -t in a table of the default layout. The exit code is 5 for a problem or a warning.
-The summary names the layout that the workload needs. Whether scripts, blocking commands and SORT work with the layout
-spread depends on their arguments, which --monitor examines for a while. Redis is slower during that time.`
+The summary names the layout that suffices, or says what is unknown. The layout spread limits the size of calls across
+hash tags. That depends on their arguments, which --monitor examines for a while. Redis is slower during that time.`
 
 func RedisImportCommand(s *cli.Shell) *cobra.Command {
 	var k redisFlags
