@@ -172,9 +172,8 @@ const (
 	AnnouncedRedisAddresses = v6
 	// SpreadLayout gates tables with `redis.layout=spread`, and their commands across hash tags.
 	SpreadLayout = v7
-	// FurtherLocks gates, in the spread layout, undeclared keys of other hash tags in scripts and
-	// `SORT` patterns, and `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY` and `FLUSHDB` in scripts and
-	// transactions. It also gates `FLUSHDB` in the scripts of the single layout.
+	// FurtherLocks gates `FLUSHDB` in scripts, and in the spread layout the undeclared keys of
+	// scripts and `SORT`, and commands on the whole table in scripts and transactions.
 	FurtherLocks = v8
 	// InvalidationBarriers gates the delivery of cache invalidations before a popped element.
 	InvalidationBarriers = v7

@@ -187,7 +187,7 @@ func (e *evaluation) collectResults() {
 }
 
 func (e *evaluation) divideWrites() (refusal string) {
-	if e.writeBytes = e.work.Size(); e.writeBytes > maxWriteBytes {
+	if e.writeBytes = e.work.Size(); e.writeBytes > redis.MaxCrossTagWriteBytes {
 		return tooLargeError
 	}
 	divided := e.work.DivideEffects(func(raw []byte) *[]byte {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/consensus/txn"
+	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -97,7 +98,7 @@ func TestWrongGuessesLeaveNoTrace(t *testing.T) {
 
 func TestGuessesDoNotExhaustTheReadLimit(t *testing.T) {
 	r, value := newPatientRig(t), strings.Repeat("v", 1<<20)
-	for i := range MaxReadBytes>>20 + 8 {
+	for i := range redis.MaxCrossTagReadBytes>>20 + 8 {
 		r.direct(fmt.Sprint("SET page", i, " ", value))
 	}
 	got := r.run(script("for i = 0, 200 do if redis.call('exists', 'page' .. i) == 1 then return i end end"), false)

@@ -60,7 +60,7 @@ type undeclaredLocks struct {
 func newPlan(l txn.Layout, req *proto.RedisRequest, write bool, undeclared undeclaredLocks) plan {
 	p := plan{layout: l, shares: map[txn.Range]*share{}}
 	refusal := tooLargeError
-	if len(req.Commands) <= maxRequestBytes {
+	if len(req.Commands) <= redis.MaxCrossTagRequestBytes {
 		refusal = p.addCommands(req, write)
 	}
 	if refusal != "" {
@@ -97,7 +97,7 @@ func (p *plan) addCommands(req *proto.RedisRequest, write bool) (refusal string)
 			s.reads[1] = kindOutline
 		}
 	}
-	if tags > maxTags {
+	if tags > redis.MaxCrossTagTags {
 		return tooLargeError
 	}
 	return p.refusal

@@ -12,21 +12,14 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
-	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/limits/fairshare"
 )
 
-// The limits of a request.
 const (
-	maxRequestBytes = txnwire.MaxBytes
-	maxWriteBytes   = txnwire.MaxBytes
-	// MaxReadBytes bounds the records that it reads. It has room for the largest reply.
-	MaxReadBytes = 96 << 20
-	maxTags      = 200_000
 	// A request locks the whole table once maxLockingAttempts have failed after further locks, so
 	// that it cannot starve, or instead of more than maxFurtherLocks.
 	maxLockingAttempts = 6
-	maxFurtherLocks    = maxTags
+	maxFurtherLocks    = redis.MaxCrossTagTags
 	// slowRequestRounds is the number of round trips from which a slow request, and not a busy
 	// server, is taken for the cause of a long evaluation.
 	slowRequestRounds = 64
@@ -267,7 +260,7 @@ func (t *Transaction) earlyReply(a *attempt) []byte {
 		w.Error(a.refusal)
 	case a.watchBroken && t.Request.Together && !plantedbug.Is(txn.IgnoreBrokenWatch):
 		w.NullArray()
-	case a.fetchedBytes > MaxReadBytes:
+	case a.fetchedBytes > redis.MaxCrossTagReadBytes:
 		w.Error(tooLargeError)
 	case a.rounds > slowRequestRounds && time.Duration(t.Host.Now()-a.beganAt) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script):
 		w.Error(tooSlowError)

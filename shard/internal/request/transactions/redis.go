@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/consensus/txn"
+	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
@@ -39,7 +40,7 @@ func (t *Primary) takeRedis(d session.Dest, req *proto.Request) {
 
 func (x *redisTransaction) start(v txn.Verdict) {
 	if x.mayStart(v, proto.KeyHash(x.Request.HashKey), &txn.Access{Read: true}, x.start) {
-		x.begin(x, txn.Options{Deadline: earlyDeadline(&x.call.Dest), MaxResults: crosstag.MaxReadBytes})
+		x.begin(x, txn.Options{Deadline: earlyDeadline(&x.call.Dest), MaxResults: redis.MaxCrossTagReadBytes})
 	}
 }
 
