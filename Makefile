@@ -104,7 +104,7 @@ clean: onebox-stop ## remove bin/ and .onebox/; .cache/ stays, for it takes long
 
 ##@ Local cluster
 
-onebox: build ## start the local cluster: 3 metas, 3 replica servers, tables temp and stat
+onebox: build ## start the local cluster: 3 metas, 3 replica servers, Redis database 0, tables temp and stat
 	@$(ONEBOX) $(ONEBOX_FLAGS) start
 
 onebox-stop: ## stop the local cluster; its data stays

@@ -313,15 +313,22 @@ max_background_jobs = 2
 }
 
 func (p *plan) redis(r *replicaPlan) string {
-	if !p.o.Redis {
+	if !p.o.Redis && !p.o.SpreadDatabase {
 		return ""
 	}
 	var tables []string
 	for _, t := range p.o.tables(nil) {
 		tables = append(tables, fmt.Sprintf("%q", t.Name))
 	}
-	return fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [%s]\nflush = \"yes\"\ngeo = [\"places=places_geo\"]\n",
-		address(r.host, r.redis), strings.Join(tables, ", "))
+	comment := ""
+	if p.o.SpreadDatabase {
+		tables = tables[:1]
+		if !p.o.FreePorts {
+			comment = movable
+		}
+	}
+	return fmt.Sprintf("\n[redis]\nlisten = %q%s\ntables = [%s]\nflush = \"yes\"\ngeo = [\"places=places_geo\"]\n",
+		address(r.host, r.redis), comment, strings.Join(tables, ", "))
 }
 
 func (p *plan) debug(port int) string {

@@ -21,6 +21,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -70,6 +71,10 @@ type Options struct {
 	// RedisLayout is the layout of those databases, and implies DevDatabases: "single", the default,
 	// or "spread" with SpreadPartitions partitions each. Existing databases keep their layout.
 	RedisLayout string
+	// SpreadDatabase gives a new cluster Redis ports and, in addition to Tables, the database 0:
+	// the table db0 with the spread layout. Whenever Up finds a default Redis port of that cluster
+	// taken, it chooses the next free one. Redis and DevDatabases take precedence.
+	SpreadDatabase bool
 	// MetaExtra and ReplicaExtra are TOML tables for the end of the nodes' files, other than those that are there already. A
 	// table [store] takes the place of the one that would be there, which is for servers that share a small machine.
 	MetaExtra, ReplicaExtra string
@@ -182,7 +187,9 @@ type Cluster struct {
 // Up starts the cluster of o, making its folder first if needed, and returns when all daemons serve and all tables can
 // be written. What already runs is left alone. On an error the daemons that this call started are stopped again.
 func Up(ctx context.Context, o Options) (*Cluster, error) {
-	o.DevDatabases = o.DevDatabases || o.RedisLayout != "" || o.Tables == nil && !o.NoTables && hasDevDatabases(o.Dir)
+	databases, exists := databasesIn(o.Dir)
+	o.DevDatabases = o.DevDatabases || o.RedisLayout != "" || o.Tables == nil && !o.NoTables && slices.Equal(databases, append(DevDatabaseNames(), DevTable))
+	o.SpreadDatabase = o.SpreadDatabase && !o.Redis && !o.DevDatabases && (!exists || slices.Equal(databases, DevDatabaseNames()[:1]))
 	asked := o
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
@@ -232,6 +239,9 @@ func Up(ctx context.Context, o Options) (*Cluster, error) {
 
 // up starts what does not run. before says that the cluster was there already.
 func (c *Cluster) up(ctx context.Context, o *Options, before bool) (err error) {
+	if err := c.moveRedisPorts(); err != nil {
+		return err
+	}
 	var started []*Node
 	defer func() {
 		if err == nil {

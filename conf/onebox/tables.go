@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"pegasus/clientlib"
@@ -25,6 +24,8 @@ const envDeny = "replica.deny_client_request"
 func (o *Options) tables(existing []proto.AppInfo) (specs []clientlib.TableSpec) {
 	if o.DevDatabases {
 		specs = devDatabases(layoutOfNewDatabases(o.RedisLayout, existing), 3)
+	} else if o.SpreadDatabase {
+		specs = devDatabases(SpreadLayout, 3)[:1]
 	}
 	for _, t := range o.Tables {
 		specs = append(specs, clientlib.TableSpec{Name: t.Name, Partitions: int32(t.Partitions), Replicas: int32(t.Replicas)})
@@ -32,12 +33,15 @@ func (o *Options) tables(existing []proto.AppInfo) (specs []clientlib.TableSpec)
 	return specs
 }
 
-// hasDevDatabases reports whether a directory has a cluster that was created with DevDatabases, so
-// that a start without options waits for the same tables.
-func hasDevDatabases(dir string) bool {
+// databasesIn returns the Redis databases of the cluster in a directory, so that a start without
+// options waits for the tables with which it was created.
+func databasesIn(dir string) (tables []string, exists bool) {
 	first := Node{Kind: Replica, Dir: filepath.Join(dir, Replica.String()+"1")}
 	c, err := conf.LoadReplica(first.Config())
-	return err == nil && slices.Equal(c.Redis.Tables, append(DevDatabaseNames(), DevTable))
+	if err != nil {
+		return nil, false
+	}
+	return c.Redis.Tables, true
 }
 
 // makeTables creates the missing tables and leaves existing ones as they are: they may be in use.

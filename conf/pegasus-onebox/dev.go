@@ -38,7 +38,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 	f.IntVar(&o.MetaPort, "meta-port", 0, "port that native clients and the shell are given (default 34601)")
 	f.IntVar(&o.ReplicaPort, "replica-port", 0, "port that native clients are sent to for data (default 34801)")
 	f.BoolVar(&o.FreePorts, "free-ports", false, "use free ports instead of the defaults")
-	f.StringVar(&o.RedisLayout, "redis-layout", "", "`layout` of new Redis databases: "+layoutChoices)
+	f.StringVar(&o.RedisLayout, "redis-layout", "", "`layout` of new Redis databases: "+layoutChoices+" (default that of database 0, or single)")
 	global.Visit(func(g *flag.Flag) {
 		if g.Name != "redis" && g.Name != "dev-databases" && f.Set(g.Name, g.Value.String()) != nil {
 			err = fmt.Errorf("dev does not take --%s; `pegasus-onebox start` runs larger or secured clusters", g.Name)
@@ -101,6 +101,8 @@ func printDev(out io.Writer, o *onebox.DevOptions, server *onebox.Dev, lifetime 
 	databases := fmt.Sprintf("databases 0 to %d", onebox.DevDatabases-1)
 	if server.RedisLayout == onebox.SpreadLayout {
 		databases += ", layout " + server.RedisLayout
+	} else if o.RedisLayout == "" {
+		server.Notes = append(server.Notes, "to develop for a cluster, create the databases with --redis-layout spread")
 	}
 	for _, l := range [][2]string{
 		{"Redis clients", fmt.Sprintf("redis://%s (%s)", server.Redis, databases)},

@@ -42,7 +42,7 @@ func initialise(args []string, out io.Writer) error {
 	sentinel := f.Int("redis-sentinel-port", sentinelPort, "port for Sentinel clients, or 0 for none; implies --redis")
 	tables := f.String("redis-tables", "db0", "tables that are the Redis databases 0, 1 and so on, separated by commas; implies --redis")
 	devDatabases := f.Bool("dev-databases", false, "the Redis databases of dev, db0 to db15, in place of --redis-tables; implies --redis")
-	layout := f.String("redis-layout", "", "`layout` in the commands that create the Redis databases: "+layoutChoices+"; implies --redis")
+	layout := f.String("redis-layout", onebox.SpreadLayout, "`layout` in the commands that create the Redis databases: "+layoutChoices+"; implies --redis")
 	f.BoolVar(&site.RedisFlush, "redis-flush", false, "allow FLUSHDB and FLUSHALL, as dev does; implies --redis")
 	zones := f.String("zones", "", "rack or availability zone of each host, in their order, separated by commas")
 	f.BoolVar(&site.AllInterfaces, "all-interfaces", false, "listen on every interface, with IPv4 and IPv6: for hosts behind NAT, or whose own name resolves to loopback")
@@ -230,10 +230,9 @@ func printRedisSteps(out io.Writer, site onebox.Site, layout string) {
 	if len(site.Hosts) < 3 { // the default of three would be refused
 		replicas = fmt.Sprintf(" -r %d", len(site.Hosts))
 	}
-	options, effect := "-e redis.layout=single", "has one partition and works with every framework; docs/develop/redis.md has the layouts that scale out"
-	if layout == onebox.SpreadLayout {
-		options = fmt.Sprintf("-p %d -e redis.layout=spread", onebox.SpreadPartitions)
-		effect = "answers as one Redis and grows by splitting; docs/develop/redis.md has the uses that need the layout single"
+	options, effect := fmt.Sprintf("-p %d -e redis.layout=spread", onebox.SpreadPartitions), "answers as one Redis and grows by splitting"
+	if layout == "single" {
+		options, effect = "-e redis.layout=single", "has one partition; docs/develop/redis-layouts.md says how to let it grow"
 	}
 	for _, table := range site.RedisTables {
 		fmt.Fprintf(out, "    create %s %s%s\n", table, options, replicas)

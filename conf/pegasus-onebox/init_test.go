@@ -27,18 +27,22 @@ func TestInitWithRedisAndZones(t *testing.T) {
 		!slices.Equal(c.Redis.Tables, []string{"jobs", "cache"}) {
 		t.Errorf("zone %q, %+v", c.Node.Zone, c.Redis)
 	}
-	if !strings.Contains(out.String(), "create cache -e redis.layout=single") {
+	if !strings.Contains(out.String(), "create cache -p 16 -e redis.layout=spread") {
 		t.Errorf("the steps do not create the tables:\n%s", &out)
 	}
 }
 
 func TestInitPrintsTheChosenLayout(t *testing.T) {
-	for _, line := range []string{"--redis-layout spread init", "init --redis-layout spread", "init --secure --redis-layout spread"} {
+	const spread, single = "-p 16 -e redis.layout=spread", "-e redis.layout=single"
+	for line, options := range map[string]string{
+		"init --redis": spread, "init --dev-databases": spread, "init --secure --redis-layout spread": spread,
+		"--redis-layout single init": single, "init --redis-layout single": single,
+	} {
 		var out strings.Builder
 		if err := realMain(t.Context(), append(strings.Fields(line), "--out", t.TempDir(), "127.0.0.1"), &out); err != nil {
 			t.Fatal(err)
 		}
-		if strings.Count(out.String(), "create db0 -p 16 -e redis.layout=spread -r 1\n") != 1 {
+		if strings.Count(out.String(), "create db0 "+options+" -r 1\n") != 1 {
 			t.Errorf("%s:\n%s", line, &out)
 		}
 	}

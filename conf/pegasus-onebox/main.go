@@ -34,9 +34,9 @@ const usage = `pegasus-onebox [flags] COMMAND
   init HOST ...   write the configuration of a cluster on several machines; init --help tells more
   cert ...        issue or revoke the certificate of a user or a server; see cert --help
 
-With --dev-databases before the command, start and run have the Redis databases of dev, so that an application
-runs unchanged on all three. With --redis alone, databases 0 and 1 are the partitioned tables temp and stat.
-The databases of dev have the layout single; --redis-layout spread gives each of them 16 partitions.
+start gives a new cluster the Redis ports 6379, 6380, ..., or the next free ones, and the Redis database 0:
+the table db0, with the layout spread. With --redis-layout spread before the command, dev, start and run have
+16 such databases. --redis and --dev-databases are for the other layouts (docs/develop/redis-layouts.md).
 
 With --secure before the command, start and run make a cluster with TLS and logins. What a program needs
 to connect is printed; run sets it for CMD.
@@ -47,7 +47,7 @@ flags:
 `
 
 // layoutChoices ends the description of --redis-layout.
-var layoutChoices = fmt.Sprintf("single (the default), or spread with %d partitions each", onebox.SpreadPartitions)
+var layoutChoices = fmt.Sprintf("spread, with %d partitions each, or single", onebox.SpreadPartitions)
 
 type command struct {
 	o    onebox.Options
@@ -88,8 +88,8 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 	f.IntVar(&c.o.Shards, "shards", 0, "event loops per replica server, for a new cluster (default 1)")
 	f.StringVar(&c.o.Sync, "sync", "", `when a write is acknowledged, "group" or "os", for a new cluster (default "group")`)
 	f.BoolVar(&c.o.FreePorts, "free-ports", false, "use free ports instead of 34601.. and 34801.., for a new cluster")
-	f.BoolVar(&c.o.Redis, "redis", false, "give every replica server a port for clients of Redis: 6379, 6380.., for a new cluster")
-	f.BoolVar(&c.o.DevDatabases, "dev-databases", false, "--redis with the tables of dev: databases 0 to 15, which behave like a standalone Redis, and temp; for a new cluster")
+	f.BoolVar(&c.o.Redis, "redis", false, "Redis ports 6379, 6380.. with the tables temp and stat as databases 0 and 1, for a new cluster")
+	f.BoolVar(&c.o.DevDatabases, "dev-databases", false, "--redis with the tables of dev: databases 0 to 15, by default with the layout single, and temp; for a new cluster")
 	f.StringVar(&c.o.RedisLayout, "redis-layout", "", "--dev-databases with this `layout`: "+layoutChoices)
 	f.BoolVar(&c.o.Steady, "steady", false, "leases of a minute, so that a busy machine causes no failover and a real one takes as long, for a new cluster")
 	f.BoolVar(&c.o.Debug, "debug", false, "give every daemon a debug port (profiles and counters), for a new cluster")
@@ -112,9 +112,13 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 	var none error
 	c.home = homeOf(c.o.Bin)
 	place := c.home
+	c.o.SpreadDatabase = f.Arg(0) == "start"
 	f.Visit(func(g *flag.Flag) { // 0 is what a flag has that was not given
 		if g.Name == "dir" {
 			place = c.o.Dir
+		}
+		if g.Name == "redis" { // also --redis=false
+			c.o.SpreadDatabase = false
 		}
 		if g.Value.String() == "0" {
 			none = fmt.Errorf("--%s 0: want at least 1", g.Name)
