@@ -40,7 +40,8 @@ type Options struct {
 	// question about its table is under way already.
 	MetaPatience time.Duration
 	// Logger is told why an operation waits for the meta servers, once per client, unless there is
-	// an Observer, which is told as well. Default: slog.Default().
+	// an Observer, which is told as well. It is also warned, once per table, of a Redis layout in
+	// which hash keys are not Redis keys. Default: slog.Default().
 	Logger *slog.Logger
 	// Pipeline is how many reads, and how many writes, may be in flight on one connection, rounded
 	// up to a power of two, at most 65536. Default 1024.

@@ -30,6 +30,7 @@ type Table struct {
 
 	looking atomic.Bool // a request has asked whose the name is, and the answer is not there yet
 	unheard atomic.Bool // somebody has waited for an answer in vain, and there was none since
+	warned  atomic.Bool // the logger has been warned of the table's Redis layout
 }
 
 // routing is where the partitions of a table are. It is immutable.
@@ -80,6 +81,7 @@ func (c *Client) OpenTable(ctx context.Context, name string) (*Table, error) {
 				return failed(class, causeOf(err))
 			}
 		case r.known >= exact:
+			t.warnOfLayout()
 			return t, nil
 		default:
 			heard, err := t.look(ctx, exact)
@@ -90,6 +92,16 @@ func (c *Client) OpenTable(ctx context.Context, name string) (*Table, error) {
 				return t, nil
 			}
 		}
+	}
+}
+
+// warnOfLayout reports a layout that stores Redis keys under other hash keys than their names. A
+// program that uses those names would otherwise get records of its own, without any error.
+func (t *Table) warnOfLayout() {
+	layout := t.RedisLayout()
+	if layout != "" && layout != proto.LayoutSpread && !t.warned.Swap(true) {
+		t.client.opt.Logger.Warn("hash keys of this Pegasus table are not its Redis keys: address those with rediskey.StoredKey, or use the layout spread",
+			"table", t.name, "layout", layout)
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package rediskey reports which Redis key, and which part of it, a record of a change feed or scan
-// holds. It looks at one record at a time, and knows nothing of servers or of the key's other
-// records.
+// holds, and which record holds a Redis string or hash field. It looks at one record at a time, and
+// knows nothing of servers or of the key's other records.
 package rediskey
 
 import (
@@ -54,6 +54,16 @@ type Record struct {
 	Fields [][]byte
 	// Length and ChunkSize are set for the Head of a string, in bytes.
 	Length, ChunkSize int64
+}
+
+// StoredKey returns the keys of the record that holds a hash field, or a string if field is empty,
+// in a table whose Table.RedisLayout is layout. The caller must not modify them.
+func StoredKey(layout string, key, field []byte) (hashKey, sortKey []byte) {
+	if len(field) > 0 {
+		field = keystore.FieldSortKey(field)
+	}
+	hashKey = keystore.LayoutNamed(layout).HashKey(key)
+	return hashKey, keystore.AppendSortKey(nil, hashKey, key, field)
 }
 
 // Of interprets a record of a table whose Table.RedisLayout is layout. value is nil for a deletion.

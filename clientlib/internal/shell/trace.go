@@ -13,6 +13,7 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/clustercmd"
 	"pegasus/clientlib/internal/shell/datacmd"
+	"pegasus/clientlib/rediskey"
 	"pegasus/netcore/proto"
 )
 
@@ -147,7 +148,7 @@ func locateRedisKey(ctx context.Context, c *cli.Call, layout, name string, words
 			"see `slow_log` for Redis commands, or pass --raw to act on stored records", name)
 	}
 	for i := range sortKeys {
-		words[0], sortKeys[i] = datacmd.StoredKey(layout, key, sortKeys[i])
+		words[0], sortKeys[i] = rediskey.StoredKey(layout, key, sortKeys[i])
 	}
 	return nil
 }

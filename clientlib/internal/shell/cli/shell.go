@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"time"
@@ -226,6 +227,7 @@ func (s *Shell) Connect() (*clientlib.Client, error) {
 // ClientOptions say how to connect to a cluster.
 func (s *Shell) ClientOptions(c *Cluster) (clientlib.Options, error) {
 	o := clientlib.Options{Metas: c.Metas, Timeout: s.Timeout, TLSFiles: s.tls(c), Observer: &s.Waiting}
+	o.Logger = slog.New(slog.DiscardHandler) // the commands know the Redis layouts
 	if s.compressed {
 		o.Compressor = zstd.New()
 	}

@@ -86,15 +86,6 @@ func usesHashKey(layout string, hashKey []byte) bool {
 	return keystore.LayoutNamed(layout).Uses(hashKey)
 }
 
-// StoredKey returns the key of the record that holds a Redis string or hash field.
-func StoredKey(layout string, key, field []byte) (hashKey, sortKey []byte) {
-	if len(field) > 0 {
-		field = keystore.FieldSortKey(field)
-	}
-	hashKey = keystore.LayoutNamed(layout).HashKey(key)
-	return hashKey, keystore.AppendSortKey(nil, hashKey, key, field)
-}
-
 // ActsOnRedisKey is IsRedisKey with one exception: without flags, if no Redis key has the name but
 // stored records do, the command acts on those. A range has bounds in place of sort keys.
 func ActsOnRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKey []byte, sortKeys [][]byte, bounds ...[]byte) (bool, error) {

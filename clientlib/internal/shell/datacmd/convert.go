@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/clustercmd"
 	"pegasus/clientlib/internal/shell/report"
+	"pegasus/clientlib/rediskey"
 	"pegasus/netcore/proto"
 )
 
@@ -62,7 +63,7 @@ func printKeyHash(c *cli.Call, words ...string) error {
 		}
 	}
 	if IsRedisKey(c, cfg.RedisLayout(), b[0], b[1]) {
-		b[0], b[1] = StoredKey(cfg.RedisLayout(), b[0], b[1])
+		b[0], b[1] = rediskey.StoredKey(cfg.RedisLayout(), b[0], b[1])
 	}
 	raw, err := clientlib.RawKey(nil, b[0], b[1])
 	if err != nil {

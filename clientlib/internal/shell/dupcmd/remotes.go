@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
@@ -89,7 +90,7 @@ func dialOther(s *cli.Shell, metas []string) (*clientlib.Client, error) {
 			other = k
 		}
 	}
-	o := clientlib.Options{Metas: metas, TLSFiles: s.Settings.TLS[other.Name]}
+	o := clientlib.Options{Metas: metas, TLSFiles: s.Settings.TLS[other.Name], Observer: &s.Waiting, Logger: slog.New(slog.DiscardHandler)}
 	if err := s.LogIn(&other, &o); err != nil {
 		return nil, err
 	}
