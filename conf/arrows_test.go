@@ -268,7 +268,7 @@ var arrows = map[string][]string{
 	"clientlib/internal/redisrecords":   {"clientlib", "clientlib/internal/wholekey", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/shell/filecmd":  {"engine/redis/keystore", "clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/datacmd":  {"netcore/units", "engine/redis/keystore", "clientlib/...", "netcore/proto", "netcore/resp", "netcore/invariant", "netcore/textfile", "netcore/disk/atomicfile"},
-	"clientlib/internal/shell/rediscmd": {"engine/redis/keystore", "clientlib/...", "engine/redis/rdb", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
+	"clientlib/internal/shell/rediscmd": {"engine/redis", "engine/redis/keystore", "clientlib/...", "engine/redis/rdb", "netcore/proto", "netcore/resp", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/tablecmd": {"clientlib/...", "engine", "engine/redis/keystore", "netcore/proto"},
 	"clientlib/pegasus-shell":           {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 

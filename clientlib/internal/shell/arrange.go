@@ -11,6 +11,7 @@ import (
 
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/datacmd"
+	"pegasus/clientlib/internal/shell/rediscmd"
 	"pegasus/clientlib/internal/shell/words"
 )
 
@@ -30,11 +31,28 @@ var errMalformed = errors.New("malformed command line")
 // they cannot be confused. With errMalformed it returns a form for which the command reports the
 // error; after any other error the line must not be run.
 func arrange(root *cobra.Command, line []string) ([]string, error) {
+	line, _ = withRedisPrefix(root, line, nil)
 	arranged, err := arrangeTyped(root, line, nil)
 	if err == nil {
 		return arranged, nil
 	}
 	return arrangeTyped(root, globalOptionsFirst(root, line), nil)
+}
+
+// withRedisPrefix inserts the command redis before the name of a Redis command, and adjusts the
+// indexes of quoted words. Names are case-sensitive, and those that the shell has or makes
+// suggestions for keep their meaning: get is the shell's, GET and hgetall are those of Redis.
+func withRedisPrefix(root *cobra.Command, line []string, quoted []int) ([]string, []int) {
+	at, cmd := commandOf(root, line)
+	suggests := func(c *cobra.Command) bool { return slices.Contains(c.SuggestFor, line[at]) }
+	if cmd != nil || at >= len(line) || !rediscmd.IsCommand(line[at]) || slices.ContainsFunc(root.Commands(), suggests) {
+		return line, quoted
+	}
+	var shifted []int
+	for _, i := range quoted {
+		shifted = append(shifted, i+1)
+	}
+	return slices.Insert(slices.Clone(line), at, "redis"), shifted
 }
 
 // globalOptionsFirst moves the program's own options that stand behind the command, as in `get a b -t temp`,
@@ -63,6 +81,7 @@ func globalOptionsFirst(root *cobra.Command, line []string) []string {
 // arrangeTyped is arrange without moving the program's options. quoted has the indexes of the words
 // that were typed in quotes.
 func arrangeTyped(root *cobra.Command, line []string, quoted []int) ([]string, error) {
+	line, quoted = withRedisPrefix(root, line, quoted)
 	at, cmd := commandOf(root, line)
 	if cmd == nil {
 		return line, errMalformed
@@ -125,7 +144,7 @@ func ordered(command, options, args []string) []string {
 	return slices.Concat(command, options, []string{"--"}, args)
 }
 
-// commandOf finds the command after the program's own options; nil if there is none.
+// commandOf finds the first word after the program's own options, and its command if it has one.
 func commandOf(root *cobra.Command, line []string) (int, *cobra.Command) {
 	for i := 0; i < len(line); i++ {
 		if n := optionWords(root.Flags(), line[i]); n > 0 {
@@ -135,9 +154,9 @@ func commandOf(root *cobra.Command, line []string) (int, *cobra.Command) {
 		if cmd, _, err := root.Find(line[i : i+1]); err == nil && cmd != root {
 			return i, cmd
 		}
-		break
+		return i, nil
 	}
-	return 0, nil
+	return len(line), nil
 }
 
 // interpretation is one interpretation of a line: it says which option-like words are arguments.

@@ -138,6 +138,7 @@ var examples = map[string]string{
 	"multi_get":          "-t temp multi_get user1",
 	"multi_get_range":    "-t temp multi_get_range m a c -b true -r",
 	"multi_get_sortkeys": "-t temp multi_get_sortkeys m",
+	"redis":              "-t temp redis HGETALL user1",
 	"multi_set":          "-t temp multi_set user1 city Bern visits 1",
 	"partition_index":    "-t temp partition_index m",
 	"set":                "-t temp set user1 name Ann --ttl 3600",

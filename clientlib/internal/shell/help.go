@@ -24,6 +24,7 @@ Without a command it starts a session, in which ` + "`use TABLE`" + ` selects th
   expire HASH_KEY SORT_KEY TTL        give a record a new time to live
   multi_get HASH_KEY                  read the records of a hash key
   full_scan                           print the records of the table
+  HGETALL KEY, SET KEY VALUE, ...     run a Redis command
   import FILE                         load a file; ` + "`export`" + ` writes one
   health                              check the cluster
 
@@ -130,7 +131,7 @@ func printOptions(out io.Writer, root *cobra.Command) {
 var (
 	aliases     = map[string][]string{"ls": {"tables"}, "app": {"describe"}, "health": {"status"}}
 	suggestions = map[string][]string{
-		"full_scan": {"scan", "keys"}, "hash_scan": {"scan"}, "del": {"delete", "remove"}, "drop": {"delete", "remove"},
+		"full_scan": {"scan"}, "hash_scan": {"scan"}, "del": {"delete", "remove"}, "drop": {"delete", "remove"},
 		"set": {"put"}, "exit": {"quit"},
 	}
 )

@@ -59,7 +59,7 @@ func root(s *cli.Shell, front bool) *cobra.Command {
 	}
 	for _, more := range [][]*cobra.Command{
 		sessionCommands(s, front), clustercmd.ClusterCommands(s), tablecmd.TableCommands(s), tablecmd.EnvCommands(s), rediscmd.DatabaseCommands(s), clustercmd.NodeCommands(s),
-		datacmd.DataCommands(s), datacmd.RangeCommands(s), datacmd.CheckCommands(s), wholeCommands(s), jobcmd.JobCommands(s), jobcmd.IntegrityCommands(s), backupcmd.BackupCommands(s), filecmd.BulkLoadCommands(s), dupcmd.DuplicationCommands(s), tablecmd.SplitCommands(s), clustercmd.StatCommands(s),
+		datacmd.DataCommands(s), datacmd.RangeCommands(s), datacmd.CheckCommands(s), {rediscmd.RunCommand(s)}, wholeCommands(s), jobcmd.JobCommands(s), jobcmd.IntegrityCommands(s), backupcmd.BackupCommands(s), filecmd.BulkLoadCommands(s), dupcmd.DuplicationCommands(s), tablecmd.SplitCommands(s), clustercmd.StatCommands(s),
 		datacmd.ConvertCommands(s), clustercmd.OfflineCommands(s), clustercmd.GroupCommands(s), accesscmd.AccessCommands(s), traceCommands(s), clustercmd.SupportCommands(s),
 	} {
 		root.AddCommand(more...)

@@ -80,19 +80,9 @@ func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply,
 	return k.exchange(ctx, proto.CodeRedisWrite, commands)
 }
 
-func (k Remote) exchange(ctx context.Context, code proto.Code, commands []Command) ([]resp.Reply, error) {
-	if len(k.Key) > engine.MaxHashKeyLen {
-		return nil, TooLong
-	}
-	layout := k.Table.RedisLayout()
-	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(layout).HashKey(k.Key), Together: true}
-	if code == proto.CodeRedisRead { // in a transaction, HSCAN has cursors that a failover loses
-		req.Together = len(commands) > 1
-	}
-	for _, c := range commands {
-		req.Commands = resp.AppendCommand(req.Commands, c...)
-	}
-	body, err := k.Table.Exec(ctx, code, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
+// Send sends a request to the primary of its hash key, and returns the encoded reply.
+func Send(ctx context.Context, t *clientlib.Table, code proto.Code, req *proto.RedisRequest) ([]byte, error) {
+	body, err := t.Exec(ctx, code, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
 	if errors.Is(err, clientlib.ErrWriteTooLarge) {
 		return nil, TooLarge
 	} else if err != nil {
@@ -105,7 +95,26 @@ func (k Remote) exchange(ctx context.Context, code proto.Code, commands []Comman
 	if result.Error != proto.StorageOK {
 		return nil, &clientlib.ServerError{Status: result.Error}
 	}
-	all, err := resp.Decode(result.Value)
+	return result.Value, nil
+}
+
+func (k Remote) exchange(ctx context.Context, code proto.Code, commands []Command) ([]resp.Reply, error) {
+	if len(k.Key) > engine.MaxHashKeyLen {
+		return nil, TooLong
+	}
+	layout := k.Table.RedisLayout()
+	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(layout).HashKey(k.Key), Together: true}
+	if code == proto.CodeRedisRead { // in a transaction, HSCAN has cursors that a failover loses
+		req.Together = len(commands) > 1
+	}
+	for _, c := range commands {
+		req.Commands = resp.AppendCommand(req.Commands, c...)
+	}
+	encoded, err := Send(ctx, k.Table, code, &req)
+	if err != nil {
+		return nil, err
+	}
+	all, err := resp.Decode(encoded)
 	if k.Table.RedisLayout() != layout && (all.IsError() || slices.ContainsFunc(all.Items, resp.Reply.IsError)) {
 		return nil, errLayoutChanged
 	}

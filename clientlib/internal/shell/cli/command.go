@@ -56,6 +56,8 @@ const (
 	NoteCompact = "compact"
 	// NoteGreedy reads words like -j and # as the optional arguments, if they complete the line.
 	NoteGreedy = "greedy"
+	// NoteLongOptions has no options of one letter, so words like -j are always arguments.
+	NoteLongOptions = "long"
 )
 
 // Command makes a command. use is its name and arguments as help shows them: <needed> [optional] and ... for more.
@@ -109,7 +111,7 @@ func (s *Shell) Finish(cmd *cobra.Command, session bool) {
 	f := cmd.Flags()
 	s.addCommonFlags(cmd, session)
 	short := func(letter string) string {
-		if f.ShorthandLookup(letter) != nil {
+		if f.ShorthandLookup(letter) != nil || cmd.Annotations[NoteLongOptions] != "" {
 			return ""
 		}
 		return letter

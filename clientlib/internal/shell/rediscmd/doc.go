@@ -1,2 +1,2 @@
-// Package rediscmd has the shell commands for migrating data from and to Redis.
+// Package rediscmd has the shell commands that run Redis commands, and migrate Redis data.
 package rediscmd
