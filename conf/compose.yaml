@@ -48,7 +48,7 @@ services:
   replica1: {<<: *replica, environment: [NODE=1], volumes: ["replica1:/var/lib/pegasus"]}
   replica2: {<<: *replica, environment: [NODE=2], volumes: ["replica2:/var/lib/pegasus"]}
   replica3: {<<: *replica, environment: [NODE=3], volumes: ["replica3:/var/lib/pegasus"]}
-  # Creates the tables of `pegasus-onebox dev` once the servers are ready.
+  # Creates the tables of `pegasus-onebox dev` once the servers are ready, and leaves existing ones alone.
   tables:
     <<: *server
     depends_on:
@@ -61,9 +61,10 @@ services:
       - -c
       - |
         set -e
-        pegasus-shell create db0 -r 3 -e redis.layout=single
-        pegasus-shell create temp -r 3 -p 8
-        for n in $$(seq 15); do pegasus-shell create db$$n -r 3 -e redis.layout=single,redis.numbered=true; done
+        create() { pegasus-shell app $$1 >/dev/null 2>&1 || pegasus-shell create "$$@" -r 3; }
+        create db0 -p 16 -e redis.layout=spread
+        create temp -p 8
+        for n in $$(seq 15); do create db$$n -e redis.layout=spread,redis.numbered=true; done
 
 volumes: {meta1: {}, meta2: {}, meta3: {}, replica1: {}, replica2: {}, replica3: {}}
 

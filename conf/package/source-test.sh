@@ -1,6 +1,6 @@
 #!/bin/sh
 # What the README promises to a new user, on fresh systems of Debian 12 and 13 with git, make and gcc: the commands of its quick start
-# but for `make test` and redis-cli. Each system has namespaces of its own for mounts and processes, and the network of this one,
+# but for `make test`. Each system has namespaces of its own for mounts and processes, and the network of this one,
 # for it downloads what is missing.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -9,7 +9,7 @@ script=conf/package/source-test.sh
 
 # quick_start prints those commands.
 quick_start() {
-	sed -n '/^## Quick start/,/redis-cli/p' README.md | sed -n 's/^    \$ \([^#]*[^# ]\) *\(#.*\)\{0,1\}$/\1/p' | grep -v '^make test\|^redis-cli'
+	sed -n '/^## Quick start/,/^## [^Q]/p' README.md | sed -n 's/^    \$ \([^#]*[^# ]\) *\(#.*\)\{0,1\}$/\1/p' | grep -v '^make test'
 }
 
 try_system() {

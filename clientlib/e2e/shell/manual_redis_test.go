@@ -26,8 +26,8 @@ const (
 	cachingPage      = "conf/docs/develop/redis-caching.md" // its transcript is that of redis-cli -3
 
 	// The databases of a development server.
-	singleDatabase      = "0"
-	partitionedDatabase = "16"
+	spreadDatabase = "0"
+	tempDatabase   = "16"
 )
 
 // exchange is a command of a transcript, with the lines that redis-cli prints for its reply.
@@ -108,12 +108,12 @@ func replay(t *testing.T, cli, server, database string, exchanges []exchange, fl
 }
 
 // TestRedisTranscripts runs the transcripts of the README and the manual on the databases of a
-// development server. The recipes must also work on a table with many partitions.
+// development server. The recipes must also work on a table without a layout.
 func TestRedisTranscripts(t *testing.T) {
 	t.Parallel()
 	cli := testenv.Program(t, "redis-cli")
 	w := fixture.Start(t, onebox.Options{
-		Metas: 1, Replicas: 1, Steady: true, SmallLog: true, DevDatabases: true,
+		Metas: 1, Replicas: 1, Steady: true, SmallLog: true, RedisLayout: onebox.SpreadLayout,
 		Tables: []onebox.Table{
 			{Name: "temp", Partitions: 8, Replicas: 1},
 			{Name: "places", Partitions: 1, Replicas: 1},
@@ -146,13 +146,13 @@ func TestRedisTranscripts(t *testing.T) {
 		t.Run(page, func(t *testing.T) {
 			if page == cachingPage { // on a slow machine, the server may add a flush of the cache
 				testenv.Succeeds(t, "the transcript", func() error {
-					return replay(t, cli, servers[0], singleDatabase, exchanges, "-3", "--show-pushes", "yes")
+					return replay(t, cli, servers[0], spreadDatabase, exchanges, "-3", "--show-pushes", "yes")
 				})
 				return
 			}
-			testenv.Must(t, replay(t, cli, servers[0], singleDatabase, exchanges))
+			testenv.Must(t, replay(t, cli, servers[0], spreadDatabase, exchanges))
 			if page == recipesPage {
-				testenv.Must(t, replay(t, cli, servers[0], partitionedDatabase, exchanges))
+				testenv.Must(t, replay(t, cli, servers[0], tempDatabase, exchanges))
 			}
 		})
 	}

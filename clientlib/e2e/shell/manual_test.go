@@ -28,7 +28,7 @@ var manualPages = strings.Fields(`
 	../../README.md README.md start/quick-start.md start/dev-server.md start/first-application.md start/testing.md start/production.md
 	concepts/data-model.md concepts/atomicity.md concepts/consistency.md concepts/architecture.md concepts/glossary.md
 	develop/go-client.md develop/transactions.md develop/shell.md develop/import-export.md develop/errors.md develop/change-feed.md
-	develop/redis.md develop/redis-transactions.md develop/redis-failover.md develop/recipes.md
+	develop/redis-layouts.md develop/redis.md develop/redis-transactions.md develop/redis-failover.md develop/recipes.md
 	develop/geo.md migrate/from-redis.md migrate/from-apache-pegasus.md migrate/differences.md
 	develop/redis-scripts.md develop/redis-streams.md develop/redis-caching.md develop/redis-debugging.md
 	operate/deployment.md operate/addresses.md develop/redis-pubsub.md operate/kubernetes.md operate/sizing.md operate/overload.md operate/latency.md operate/tables.md operate/monitoring.md
@@ -53,8 +53,7 @@ var skippedPages = []string{
 var elsewhere = []struct{ begins, reason string }{
 	{"go ", "TestToolsFromTheReadme, TestFirstApplication"},
 	{"bin/pegasus-onebox ", "controls the user's own cluster; tests of conf/onebox"},
-	{"pegasus-onebox --dev-databases start", "takes the usual ports; TestOneApplicationOnEverySetup"},
-	{"redis-cli -n 16 ", "needs the databases of dev; TestQuickStart"},
+	{"pegasus-onebox start", "takes the usual ports; TestStartGivesOnlyANewClusterDatabase0"},
 	{"pegasus-onebox init db1", "TestReplacingAllMetaServersNeedsNoRestart"},
 	{"pegasus-shell meta_add", "TestReplacingAllMetaServersNeedsNoRestart"},
 	{"pegasus-shell meta_remove", "TestReplacingAllMetaServersNeedsNoRestart"},
@@ -266,12 +265,12 @@ func newReader(t *testing.T, o onebox.Options) *reader {
 // TestQuickStart runs the examples of the first pages on the cluster that those pages start.
 func TestQuickStart(t *testing.T) {
 	t.Parallel()
-	r := newReader(t, onebox.Options{Metas: 1, DevDatabases: true})
+	r := newReader(t, onebox.Options{Metas: 1, SpreadDatabase: true})
 	for _, page := range []string{"README.md", "conf/docs/start/quick-start.md"} {
 		text, err := os.ReadFile(testenv.Root(page))
 		r.Cluster.Must(err)
 		for _, c := range commandsOf(t, page, string(text), nil) {
-			if strings.HasPrefix(c.text, "bin/pegasus-shell ") || strings.HasPrefix(c.text, "redis-cli ") {
+			if strings.HasPrefix(c.text, "bin/pegasus-shell ") {
 				r.run(c)
 			}
 		}
@@ -282,6 +281,7 @@ func TestQuickStart(t *testing.T) {
 func TestManual(t *testing.T) {
 	t.Parallel()
 	r := newReader(t, onebox.Options{Metas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}})
+	r.Succeeds(t, "pegasus-shell create db0 -p 16 -e redis.layout=spread")
 	names, _ := r.Exec(t, []string{"__complete", ""}, "")
 	shell := map[string]bool{}
 	for l := range strings.Lines(names) {

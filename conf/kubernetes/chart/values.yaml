@@ -26,7 +26,7 @@ zones: []
 redis:
   enabled: false
   # The tables that are the databases 0, 1 and so on. Create them with the shell. A later database needs
-  # no change here: pegasus-shell create db1 -e redis.layout=single,redis.numbered=true
+  # no change here: pegasus-shell create db1 -e redis.layout=spread,redis.numbered=true
   tables: [db0]
   serviceType: ClusterIP
   # For that Service, such as the annotation that makes a load balancer internal.
