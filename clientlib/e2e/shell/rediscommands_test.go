@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,20 +58,23 @@ var stepsInEveryLayout = []redisStep{
 }
 
 func TestShellRunsRedisCommands(t *testing.T) {
-	combined := []redisStep{{line: "MSET a 1 b 2", want: "OK"}, {line: "MGET a b c", want: "1) \"1\"\n2) \"2\"\n3) (nil)"}}
+	combined := []redisStep{
+		{line: "MSET a 1 b 2", want: "OK"},
+		{line: "MGET a b c", want: "1) \"1\"\n2) \"2\"\n3) (nil)"},
+		{line: `EVAL "redis.call('INCR', 'a'); return redis.call('INCR', 'b')" 1 a`, want: "(integer) 3"},
+		{line: "GET a", want: `"2"`},
+		{line: "DBSIZE", want: "(integer) 4"},
+		{line: "keys u*", want: `1) "user1"`},
+		{line: "SCAN 0 MATCH u* COUNT 100 --json", want: `{"reply":["0",["user1"]]}`},
+	}
 	separate := []redisStep{{line: "MSET a 1 b 2", want: "CROSSSLOT", code: cli.ExitFailed}, {line: "DBSIZE", want: cannotRun, code: cli.ExitUsage}}
-	wholeTable := []redisStep{{line: "DBSIZE", want: "(integer) 4"}, {line: "keys u*", want: `1) "user1"`}}
-	for layout, steps := range map[string][][]redisStep{
-		"none": {separate}, "slots": {separate}, "spread": {combined}, "single": {combined, wholeTable},
-	} {
+	for layout, steps := range map[string][]redisStep{"none": separate, "slots": separate, "spread": combined, "single": combined} {
 		simulated.Subtest(t, layout, func(t *testing.T) {
 			w, _ := layoutWorld(t)
-			for _, list := range append([][]redisStep{stepsInEveryLayout}, steps...) {
-				for _, step := range list {
-					out, code := w.Exec(t, []string{"-t", layout}, step.line)
-					if code != step.code || code == 0 && out != step.want+"\n" || !strings.Contains(out, step.want) {
-						t.Errorf("%s: exit code %d:\n%swant %d:\n%s", step.line, code, out, step.code, step.want)
-					}
+			for _, step := range slices.Concat(stepsInEveryLayout, steps) {
+				out, code := w.Exec(t, []string{"-t", layout}, step.line)
+				if code != step.code || code == 0 && out != step.want+"\n" || !strings.Contains(out, step.want) {
+					t.Errorf("%s: exit code %d:\n%swant %d:\n%s", step.line, code, out, step.code, step.want)
 				}
 			}
 		})
