@@ -322,7 +322,7 @@ func (p *plan) redis(r *replicaPlan) string {
 	}
 	comment := ""
 	if p.o.SpreadDatabase {
-		tables = tables[:1]
+		tables = tables[len(tables)-1:]
 		if !p.o.FreePorts {
 			comment = movable
 		}

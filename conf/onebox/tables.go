@@ -24,11 +24,12 @@ const envDeny = "replica.deny_client_request"
 func (o *Options) tables(existing []proto.AppInfo) (specs []clientlib.TableSpec) {
 	if o.DevDatabases {
 		specs = devDatabases(layoutOfNewDatabases(o.RedisLayout, existing), 3)
-	} else if o.SpreadDatabase {
-		specs = devDatabases(SpreadLayout, 3)[:1]
 	}
 	for _, t := range o.Tables {
 		specs = append(specs, clientlib.TableSpec{Name: t.Name, Partitions: int32(t.Partitions), Replicas: int32(t.Replicas)})
+	}
+	if o.SpreadDatabase { // last, so that the others have the same IDs as without it
+		specs = append(specs, devDatabases(SpreadLayout, 3)[0])
 	}
 	return specs
 }

@@ -171,7 +171,7 @@ set {t}a 1 => +OK
 rename {t}a {t}b => +OK
 rename {t}b t => +OK
 get t => $1 1
-rename t other => -CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, or use a table created with redis.layout=single or spread
+rename t other => -CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, or use a table created with redis.layout=spread or redis.layout=single
 hset "" f v => -ERR the empty key holds a string only
 set "" v => +OK
 get "" => $1 v

@@ -290,7 +290,7 @@ func (h *scriptHost) route(cmd *Command, words [][]byte) (problem string) {
 	case p.Within(h.w.HashKey()):
 		return ""
 	case cmd.Route == ToTable:
-		return "ERR a script can use " + strings.ToUpper(strings.Replace(cmd.Name, flushKeys, "flushdb", 1)) + " only in a table created with redis.layout=single or spread"
+		return "ERR a script can use " + strings.ToUpper(strings.Replace(cmd.Name, flushKeys, "flushdb", 1)) + " only in a table created with redis.layout=spread or redis.layout=single"
 	}
 	return scriptStrayKey
 }

@@ -43,7 +43,7 @@ const (
 	// CrossSlot is the error for keys that cannot be used together.
 	CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
 	// CrossSlotHint ends every CROSSSLOT error.
-	CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=single or spread"
+	CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=spread or redis.layout=single"
 )
 
 func (w *Work) begin(hash []byte) {

@@ -136,7 +136,7 @@ func (s *Server) noDatabaseError(word []byte) string {
 
 // createCommand returns the shell command that creates a table for Redis clients.
 func (s *Server) createCommand(table string) string {
-	command := "pegasus-shell create " + table + " -e " + proto.EnvRedisLayout + "=" + proto.LayoutSingle
+	command := "pegasus-shell create " + table + " -e " + proto.EnvRedisLayout + "=" + proto.LayoutSpread
 	list := s.Databases()
 	if number, ok := list.Number(table); ok && number >= len(list) {
 		command += "," + proto.EnvRedisNumbered + "=true"
