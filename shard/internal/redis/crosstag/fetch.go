@@ -59,7 +59,7 @@ type guesses struct {
 	keys      map[string]bool // keys has the prefixes of the keys of which nothing is known.
 	bytes     int             // bytes is the total size of records.
 	cost      int             // cost is the runCost at the latest new miss.
-	maxMisses int
+	maxMisses int             // The run ends when evaluation.misses exceeds it.
 }
 
 // fetch is recordCache.fetch.

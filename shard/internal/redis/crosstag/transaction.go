@@ -79,7 +79,9 @@ type Result struct {
 
 // Bytes estimates the memory of a transaction that has read nothing yet: its commands, their
 // rehearsals, the locks and its state.
-func (t *Transaction) Bytes() int { return 4*len(t.Request.Commands) + len(t.Request.Answers) + 16<<10 }
+func (t *Transaction) Bytes() int {
+	return 4*len(t.Request.Commands) + len(t.Request.Answers) + txn.LockBytes*len(t.undeclared.hashes) + 16<<10
+}
 
 // attempt is the state of one run of the protocol. It belongs to the loop, but while runsOffLoop is
 // set, the loop uses only that field and worker.
