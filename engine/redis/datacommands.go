@@ -24,7 +24,7 @@ var dataCommands = []Command{
 	{Name: "setex", Arity: 4, Cost: Constant, Except: deletesAtOnce, Write: true, Keys: one, writeOnly: true, Points: PointInWord3, Group: "strings", run: setex, blind: 4},
 	{Name: "psetex", Arity: 4, Cost: Constant, Except: deletesAtOnce, Write: true, Keys: one, writeOnly: true, Points: PointInWord3, Group: "strings", run: psetex, blind: 4},
 	{Name: "getset", Arity: 3, Cost: Constant, Except: deletesAtOnce, Write: true, Keys: one, Points: PointInWord2, Group: "strings", run: getset},
-	{Name: "getdel", Arity: 2, Cost: Constant, Except: deletesAtOnce, Write: true, Keys: one, Points: PointRemoved, Group: "strings", run: getdel},
+	{Name: "getdel", Arity: 2, Cost: Constant, Except: deletesAtOnce, Write: true, Keys: one, Flags: Signals, Points: PointRemoved, Group: "strings", run: getdel},
 	{Name: "getex", Arity: -2, Cost: Constant, Except: rewritesString, Write: true, Keys: one, Points: PointKept, Group: "strings", run: getex},
 	{Name: "mget", Arity: -2, Cost: PerElement, Keys: allKeys, Tips: tipSplit, Group: "strings", run: mget, Split: List},
 	{Name: "mset", Arity: -3, Cost: PerElement, Except: deletesAtOnce, Write: true, Keys: Keys{First: 1, Last: -1, Step: 2}, writeOnly: true, Points: PointInWord2, Tips: tipSplit + tipAllOK, Group: "strings", run: mset, blind: 3, Split: All, Note: "atomic " + withinTag + "; otherwise key by key"},

@@ -4,8 +4,8 @@ import "pegasus/engine/redis/keystore"
 
 func init() {
 	register([]Command{
-		{Name: "delex", Arity: -2, Cost: Constant, Except: readsString | deletesAtOnce, Write: true, writeOnly: true, ReadsWith: delexReads, Keys: one, Group: "strings", run: delex, Note: "IFEQ and IFNE only"},
-		{Name: "delifeq", Arity: 3, Cost: Constant, Except: readsString, Write: true, Keys: one, Group: "strings", run: delifeq},
+		{Name: "delex", Arity: -2, Cost: Constant, Except: readsString | deletesAtOnce, Write: true, writeOnly: true, ReadsWith: delexReads, Keys: one, Flags: Signals, Group: "strings", run: delex, Note: "IFEQ and IFNE only"},
+		{Name: "delifeq", Arity: 3, Cost: Constant, Except: readsString, Write: true, Keys: one, Flags: Signals, Group: "strings", run: delifeq},
 	})
 }
 

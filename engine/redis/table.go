@@ -87,8 +87,8 @@ const (
 	Barrier
 	// Announces marks a command that makes an element available to consumers.
 	Announces
-	// Signals marks another write that consumers commonly wait for. In the spread layout it is
-	// ordered like one that Announces.
+	// Signals marks another write that consumers commonly wait for, such as the release of a lock
+	// by its holder. In the spread layout it is ordered like one that Announces.
 	Signals
 	// Releases marks a deletion, which may release a lock on the data of earlier writes.
 	Releases

@@ -18,25 +18,12 @@ const (
 	TrustRoutes Bug = "port-walks-by-stale-routes"
 	// KeepCursor breaks the rule that a scan starts over in a table that has replaced its own.
 	KeepCursor Bug = "port-keeps-cursor-of-other-table"
-	// CrossWithoutWaiting breaks the rule that a write across hash keys follows all earlier writes.
-	CrossWithoutWaiting Bug = "port-crosses-tags-without-waiting"
-	// SignalWithoutWaiting breaks that rule for the writes that a consumer may wait for.
-	SignalWithoutWaiting Bug = "port-signals-without-waiting"
-	// OvertakeCrossing breaks the rule that a command waits for an earlier request across hash keys
-	// that has its hash key.
-	OvertakeCrossing Bug = "port-overtakes-crossing"
 	// SpreadAllAtOnce breaks the rule that calls are sent one by one after a change to spread.
 	SpreadAllAtOnce Bug = "port-resends-together-after-spread"
 	// ResendToSelectedTable breaks the rule that a queued write keeps its table when its batch
 	// fails.
 	ResendToSelectedTable Bug = "port-resends-to-selected-table"
-	// SkipEndOfSplitCall breaks the rule that a call that is split for a new layout ends as any
-	// other.
-	SkipEndOfSplitCall Bug = "port-skips-end-of-split-call"
 )
 
 // Bugs lists them.
-var Bugs = []Bug{
-	WaitOutFailover, DropInputAtHalfClose, EmptyWithoutRead, TrustRoutes, KeepCursor,
-	CrossWithoutWaiting, SignalWithoutWaiting, OvertakeCrossing, SpreadAllAtOnce, ResendToSelectedTable, SkipEndOfSplitCall,
-}
+var Bugs = []Bug{WaitOutFailover, DropInputAtHalfClose, EmptyWithoutRead, TrustRoutes, KeepCursor, SpreadAllAtOnce, ResendToSelectedTable}

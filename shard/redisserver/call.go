@@ -10,6 +10,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/order"
 )
 
 // Call is a request to a partition, with the state of its retries. It belongs to the callList of
@@ -41,7 +42,7 @@ type Call struct {
 	// isOvertaken is set when a later write to its key may have been executed. A write is then not
 	// retried, because it would undo that one.
 	isOvertaken bool
-	// isExclusive is true if the call is counted in Conn.exclusiveCommands.
+	// isExclusive is true if the call has called Order.BeginExclusive.
 	isExclusive bool
 	// isFollowUp is set when convertReply continues the call with another request. Such a request
 	// is never overdue.
@@ -53,9 +54,11 @@ type Call struct {
 	retry        retryState
 	// earlyResult is a result that is valid only once the call's predecessors have ended, or nil.
 	earlyResult []byte
-	// writePathCounter points into callList.writePathReads for a read in the write path, or is nil.
-	writePathCounter *uint16
-	crossTag         *crossTagRequest // crossTag is nil unless the request has several hash keys.
+	// isChainedRead is true for a read in the write path.
+	isChainedRead bool
+	// isCrossTag is true for a transaction across partitions. It is in no chain of write IDs.
+	isCrossTag bool
+	ticket     order.Ticket
 
 	windowEntry windowEntry
 	// firstAttemptAt is when the current request began. It is valid only while wasAttempted is set.
@@ -103,17 +106,11 @@ func (c *Call) partition() tablePartition {
 var keySeed = maphash.MakeSeed()
 
 // callList sends the calls of a connection to the primaries, retries them in command order, and
-// ends each with a reply or a timeout. From start to end, a call is counted exactly once in
-// activeByBucket or activeCrossTag, so a change of its Hash, isWrite or crossTag must move that
-// count.
+// ends each with a reply or a timeout. After a change of a call's Hash, isWrite or isCrossTag,
+// count must be called again.
 type callList struct {
 	conn *Conn
 	rand route.Rand
-	// layout is the layout for which the latest command was routed.
-	layout keystore.Layout
-	// hasRebuiltCall is set when a call is rebuilt for another layout. Its counts then no longer
-	// order later commands, so Conn.admit waits for all replies before it clears the flag.
-	hasRebuiltCall bool
 
 	// active holds the calls by consecutive firstSeq, up to lastSeq, with nil for an ended one.
 	// head is the index of the oldest call that has not ended, or len(active).
@@ -124,13 +121,6 @@ type callList struct {
 	// renumbered holds the calls whose Seq differs from their firstSeq, by Seq.
 	renumbered map[int32]*Call
 
-	// activeByBucket counts the active reads (0) and writes (1) by partition hash modulo
-	// hashBuckets. writePathReads counts the reads that are among those writes.
-	activeByBucket [2][hashBuckets]uint16
-	writePathReads [hashBuckets]uint16
-	crossTagUses   crossTagUses
-	// activeCrossTag counts the active calls with several hash keys, which are in no bucket.
-	activeCrossTag uint16
 	// waiting holds the calls that wait for a retry, a predecessor or room, in command order, and
 	// may still list some that have timed out. Data parses no command until it is empty.
 	waiting []*Call
@@ -140,8 +130,6 @@ type callList struct {
 	toResume       []int32
 	roomTimerSet   bool
 	expiryTimerSet bool
-	// usesWriteIDs is set by the first write in a cluster that has write IDs, and never cleared.
-	usesWriteIDs   bool
 	inRouteChecker bool
 
 	earlyResultBytes int // earlyResultBytes is the total size of all Call.earlyResult.
@@ -153,10 +141,6 @@ type callList struct {
 	drains     drainObserver
 	writeIndex writeIndex
 }
-
-// hashBuckets is the number of hash key buckets used to detect commands that must not overtake each
-// other.
-const hashBuckets = 64
 
 // maxReusedArgBytes is the largest argument buffer that is reused.
 const maxReusedArgBytes = 16 << 10
@@ -227,9 +211,9 @@ func (l *callList) end(call *Call, result, reply []byte) {
 	c, number, part := l.conn, call.replyNumber, call.replyPart
 	answers := call.onResult == nil && !call.isSuperseded && !c.closed
 	if call.isExclusive {
-		c.exclusiveCommands--
+		c.order.EndExclusive()
 	}
-	*l.activeCounter(call)--
+	call.ticket.Release()
 	if call.onResult != nil && !c.closed {
 		call.onResult(result, reply)
 		call.onResult = nil
@@ -250,7 +234,6 @@ func (l *callList) remove(c *Call) {
 	if len(l.waiting) > 0 { // one of them may have waited for it
 		l.conn.host.Soon()
 	}
-	l.releaseCrossTag(c)
 	for l.head < len(l.active) && l.active[l.head] == nil {
 		l.head++
 	}
@@ -262,8 +245,7 @@ func (l *callList) remove(c *Call) {
 	if c.reservedBytes > 0 {
 		l.memory.Release(c.reservedBytes)
 	}
-	if c.writePathCounter != nil {
-		*c.writePathCounter--
+	if c.isChainedRead { // a command may wait for it
 		l.conn.resumeInput()
 	}
 	if len(l.free) < 64 && !c.isWaiting && cap(c.Args) <= maxReusedArgBytes {
@@ -280,34 +262,24 @@ func (l *callList) close() {
 	l.memory.Clear()
 }
 
-func (l *callList) activeCounter(call *Call) *uint16 {
-	kind := 0
-	if call.crossTag != nil {
-		return &l.activeCrossTag
-	} else if call.isWrite {
-		kind = 1
+// count tells the order of the connection where a call is active.
+func (l *callList) count(call *Call) {
+	path := order.ChainedWrite
+	switch {
+	case call.isCrossTag:
+		path = order.Unchained
+	case !call.isWrite:
+		path = order.Direct
+	case call.isChainedRead:
+		path = order.ChainedRead
 	}
-	return &l.activeByBucket[kind][call.Hash%hashBuckets]
-}
-
-// hasActiveRead and hasActiveWrite report whether such a call may be active for a partition hash.
-func (l *callList) hasActiveRead(hash uint64) bool  { return l.activeByBucket[0][hash%hashBuckets] > 0 }
-func (l *callList) hasActiveWrite(hash uint64) bool { return l.activeByBucket[1][hash%hashBuckets] > 0 }
-
-// readsPerWrite is how many reads may follow each write in flight through the write path.
-const readsPerWrite = 4
-
-// readMustWait reports whether a read has to wait until it can be sent as a read. In the write path
-// its reply would be replicated in a receipt, and it would draw the next reads there too.
-func (l *callList) readMustWait(hash uint64) bool {
-	reads := int(l.writePathReads[hash%hashBuckets])
-	return reads > 0 && l.usesWriteIDs && reads >= readsPerWrite*(int(l.activeByBucket[1][hash%hashBuckets])-reads)
+	l.conn.order.Count(&call.ticket, call.Hash, path)
 }
 
 func (l *callList) start(call *Call) {
 	now := l.conn.host.Now()
 	call.startNumber = l.outage.nextStartNumber(now)
-	*l.activeCounter(call)++
+	l.count(call)
 	if size := len(call.Args); size > maxUnreservedArgBytes && !l.conn.closed && !l.conn.largeCommands.isStarting {
 		if call.reservedBytes, call.exceedsBudget = size, !l.memory.Reserve(size); call.exceedsBudget {
 			l.memory.Force(size)
@@ -336,14 +308,14 @@ func (l *callList) canSendNow(call *Call, now int64) bool {
 }
 
 func (c *Call) newWindowEntry() windowEntry {
-	return windowEntry{bytes: len(c.Args), bucket: uint8(c.Hash % hashBuckets), isWrite: c.isWrite}
+	return windowEntry{bytes: len(c.Args), bucket: uint8(c.Hash % order.Buckets), isWrite: c.isWrite}
 }
 
 // startExclusive starts a call that later commands must neither overtake nor influence.
 func (l *callList) startExclusive(call *Call) {
 	if !call.isExclusive {
 		call.isExclusive = true
-		l.conn.exclusiveCommands++
+		l.conn.order.BeginExclusive()
 	}
 	l.start(call)
 }
@@ -362,7 +334,9 @@ func (l *callList) send(call *Call) {
 	if !call.wasAttempted {
 		call.wasAttempted, call.firstAttemptAt = true, now
 	}
-	l.usesWriteIDs = l.usesWriteIDs || call.isWrite && l.conn.host.WriteIDs() != nil
+	if call.isWrite && !l.conn.order.UsesWriteIDs {
+		l.conn.order.UsesWriteIDs = l.conn.host.WriteIDs() != nil
+	}
 	view := call.table.View()
 	call.routeMap = view.Map
 	switch {
@@ -374,7 +348,9 @@ func (l *callList) send(call *Call) {
 		return
 	case call.retry.isForOtherTable(view.Map.App) && !l.resetWriteID(call):
 		return
-	case call.fixedPartition < 0 && !l.adaptToLayout(call, keystore.LayoutNamed(view.Map.RedisLayout)):
+	}
+	layout := keystore.LayoutNamed(view.Map.RedisLayout)
+	if call.layout != layout && call.fixedPartition < 0 && !l.adaptToLayout(call, layout) {
 		return
 	}
 	if call.beforeAttempt != nil {
@@ -420,7 +396,7 @@ func (l *callList) send(call *Call) {
 // key were answered. A write with an ID is never overtaken, because it is chained to its
 // predecessor.
 func (l *callList) markOvertaken(call *Call) {
-	if *l.activeCounter(call) == 1 || call.crossTag != nil {
+	if l.conn.order.ChainLength(call.Hash) == 1 || call.isCrossTag {
 		return
 	}
 	for _, earlier := range l.active[l.head:] {
@@ -520,21 +496,19 @@ func (l *callList) sendSoon(call *Call) {
 
 // rehash moves a call to another partition hash.
 func (l *callList) rehash(call *Call, hash uint64) {
-	*l.activeCounter(call)--
 	call.Hash, l.writeIndex.routeMap = hash, nil
-	*l.activeCounter(call)++
+	l.count(call)
 }
 
-// prepareCall returns a call for commands of one hash key. A read goes through the write path while
-// a write to the same hash key is in flight, to keep their order.
+// prepareCall returns a call for a request to the primary of a hash key. A read goes through the
+// write path while a write to the same hash key is in flight, to keep their order.
 func (c *Conn) prepareCall(in *scope, number uint64, part int, write bool, hash []byte, req *proto.RedisRequest) *Call {
 	call := c.calls.new(in)
 	call.Hash, call.replyNumber, call.replyPart = proto.KeyHash(hash), number, part
-	call.isWrite = write || c.calls.hasActiveWrite(call.Hash)
-	call.Code = proto.CodeRedisRead
-	if call.isWrite && !write {
-		call.writePathCounter = &c.calls.writePathReads[call.Hash%hashBuckets]
-		*call.writePathCounter++
+	call.isChainedRead = !write && !req.CrossTag && c.order.ChainLength(call.Hash) > 0
+	call.Code, call.isWrite = proto.CodeRedisRead, write || call.isChainedRead
+	if req.CrossTag {
+		c.calls.markCrossTag(call)
 	}
 	if call.isWrite {
 		call.Code, req.Connection = proto.CodeRedisWrite, c.id

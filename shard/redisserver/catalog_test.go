@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"bytes"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/order"
 )
 
 const noLayout = ""
@@ -191,7 +193,7 @@ func (h *catalogHost) pass(d time.Duration) {
 // settle waits until all commands have ended, and returns their replies with spaces for line ends.
 func (h *catalogHost) settle() (replies []string) {
 	h.t.Helper()
-	for end := h.now + int64(time.Minute); len(h.input) > 0 || !h.conn.replies.isEmpty() || h.conn.exclusiveCommands > 0; {
+	for end := h.now + int64(time.Minute); len(h.input) > 0 || !h.conn.replies.isEmpty() || h.conn.order.IsExclusive(); {
 		h.pass(time.Millisecond)
 		if h.now > end || h.closed != nil {
 			h.t.Fatalf("no end after the replies %.200q; closed with %v", h.out, h.closed)
@@ -215,19 +217,30 @@ func (h *catalogHost) exchange(pipeline string) []string {
 func (h *catalogHost) expectAtRest() {
 	h.t.Helper()
 	c, l := h.conn, &h.conn.calls
-	if l.head != len(l.active) || l.activeByBucket != [2][hashBuckets]uint16{} || l.writePathReads != [hashBuckets]uint16{} ||
-		l.activeCrossTag != 0 || l.window.inFlight != 0 {
+	if l.head != len(l.active) || l.window.inFlight != 0 {
 		h.t.Errorf("calls are still counted: %+v", *l)
 	}
-	q := &c.writeQueue
-	if !c.closed && (len(l.crossTagUses) > 0 || c.exclusiveCommands != 0 || c.pendingWatches != 0 || q.batchIsActive || q.bytes != 0) {
-		h.t.Errorf("crossings %v, alone %d, watching %d, queue %+v", l.crossTagUses, c.exclusiveCommands, c.pendingWatches, *q)
+	if n := countedCalls(&c.order); n != 0 {
+		h.t.Errorf("the order still counts %d calls", n)
+	}
+	if !c.closed && (c.order.IsExclusive() || c.order.IsWatching() || c.order.HasQueue() || c.writeQueue.bytes != 0) {
+		h.t.Errorf("order %+v, queue %+v", c.order, c.writeQueue)
 	}
 	for g, s := range h.ids.streams {
 		if !s.Idle() {
 			h.t.Errorf("partition %v: a write has not ended", g)
 		}
 	}
+}
+
+// countedCalls sums the private counters of an Order.
+func countedCalls(o *order.Order) (n uint64) {
+	for _, bucket := range reflect.ValueOf(o).Elem().FieldByName("active").Seq2() {
+		for _, count := range bucket.Seq2() {
+			n += count.Uint()
+		}
+	}
+	return n
 }
 
 // requestsWith returns the requests whose commands contain a text.

@@ -27,6 +27,7 @@ import (
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/observability/readiness"
 	"pegasus/shard/internal/redis/databases"
+	"pegasus/shard/internal/redis/order"
 	"pegasus/shard/internal/redis/sentinel"
 )
 
@@ -136,9 +137,10 @@ type Conn struct {
 
 	parser  resp.Parser
 	current command
-	// exclusiveCommands counts the running commands that exclude later ones. Data parses no command
-	// until it is 0.
-	exclusiveCommands int
+	// order decides when a command starts. request describes the current command to it, if that has
+	// isOrdered set.
+	order   order.Order
+	request order.Request
 	// inputPaused is true between Host.Hold and Host.Release.
 	inputPaused bool
 	// hasBacklog is true while the input may hold complete commands that Data has yet to serve.
@@ -163,25 +165,17 @@ type Conn struct {
 	timeoutReplyDeferred bool
 	pipelineTimerSet     bool
 
-	replies      replyQueue
-	writer       resp.Writer // replyWith reuses it to save an allocation.
-	room         replyRoom
-	calls        callList
-	latestWrites latestWrites
-	currentTags  tagSet // In the spread layout, routeSpread sets it for the current command.
-	writeQueue   writeQueue
-	// deletionBarrier is the number of the first reply after the latest write that is not a
-	// deletion. In the spread layout, a deletion is ordered behind such writes.
-	deletionBarrier uint64
-	largeCommands   largeCommands
+	replies       replyQueue
+	writer        resp.Writer // replyWith reuses it to save an allocation.
+	room          replyRoom
+	calls         callList
+	writeQueue    writeQueue
+	largeCommands largeCommands
 
 	// transaction is nil outside MULTI. txMemory accounts for it and for watchedKeys.
 	transaction *transaction
 	watchedKeys []*watchedKey
 	txMemory    membudget.Claim
-	// pendingWatches counts the active calls of WATCH. Commands on keys and EXEC wait until it is
-	// 0.
-	pendingWatches int
 	// windowedSplit is the split command whose parts have not all started, or nil.
 	windowedSplit *splitCommand
 	// blocked is the running blocking command, or nil. blockedTimerAt is the loop time at which its
@@ -243,7 +237,7 @@ func (c *Conn) Closed() {
 // Resume continues the commands that need another request.
 func (c *Conn) Resume() {
 	c.calls.resume()
-	c.sendQueuedWrites()
+	c.sendBatch()
 	c.geo.resume()
 	c.blocked.advance()
 }
@@ -313,10 +307,10 @@ func (c *Conn) replyWithError(text string) {
 // other command until it is called.
 func (c *Conn) replyLater() func(text []byte) {
 	number := c.replies.reserve()
-	c.exclusiveCommands++
+	c.order.BeginExclusive()
 	return func(text []byte) {
 		if !c.closed {
-			c.exclusiveCommands--
+			c.order.EndExclusive()
 			c.publishState()
 			c.fillReply(number, 0, text)
 		}
@@ -344,6 +338,10 @@ func (c *Conn) flushReplies() {
 		c.pipelineTimerSet = true
 		c.host.After(maxPipelineWait, c.endPipelineWait)
 	}
+	c.order.Advance(c.replies.headNumber)
+	if c.timeoutReplyDeferred { // the rest of its pipeline must not wait for it
+		c.order.Advance(c.replies.firstIncomplete())
+	}
 	c.stats.countLatencies(&c.replies)
 	if c.tracking != nil {
 		c.tracking.sendDue()
@@ -351,7 +349,7 @@ func (c *Conn) flushReplies() {
 	if c.closeReason != nil && c.replies.isDrained() {
 		c.host.Close(c.closeReason)
 	}
-	if c.writeQueueIsDue() {
+	if c.order.Due() > 0 {
 		c.host.Soon()
 	}
 	c.largeCommands.releaseAnswered()

@@ -11,7 +11,7 @@ import (
 
 // scope is the state that a command takes from its connection when it is accepted. Later commands
 // change the connection's copy, so code that continues a command uses the copy in its Call,
-// queuedWrite or splitCommand, unless the command runs exclusively.
+// batchEntry or splitCommand, unless the command runs exclusively.
 //
 // The user and the protocol version need no copy: the commands that change them wait until all
 // earlier ones are answered (redis.Barrier). The reply mode is kept in the command's pendingReply.
@@ -66,6 +66,9 @@ func (d *database) switchTo(number int, table string) {
 // primaries refuse keys under the wrong hash keys.
 func (d *database) knowsLayout() bool {
 	view := d.table.View()
+	if view == d.layoutView && view.Map != nil {
+		return true
+	}
 	d.layoutView, d.layout = view, keystore.Layout{}
 	switch {
 	case view.Gone != proto.ErrOK:

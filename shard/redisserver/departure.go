@@ -110,7 +110,7 @@ func (c *Conn) cancelSlowCrossTagWrites(limit time.Duration) {
 	}
 	before := c.host.Now() - int64(limit)
 	for _, call := range c.calls.active[c.calls.head:] {
-		if call != nil && call.crossTag != nil && call.isWrite && call.inFlight && call.firstAttemptAt+int64(call.transferTime()) <= before {
+		if call != nil && call.isCrossTag && call.isWrite && call.inFlight && call.firstAttemptAt+int64(call.transferTime()) <= before {
 			c.host.Cancel(call.Seq)
 		}
 	}
@@ -199,7 +199,7 @@ func (d *departure) primaryChanged(call *Call) bool {
 	changed := func(hash uint64) bool {
 		return old.Entries[old.Partition(hash)].Primary != m.Entries[m.Partition(hash)].Primary
 	}
-	for part := 0; call.crossTag != nil && part < len(m.Entries); part++ {
+	for part := 0; call.isCrossTag && part < len(m.Entries); part++ {
 		if changed(uint64(part)) {
 			return true
 		}

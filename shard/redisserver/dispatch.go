@@ -33,8 +33,10 @@ type command struct {
 	// isWrite and mayBlock are set by authorize, because they may depend on the arguments.
 	isWrite  bool
 	mayBlock bool
-	// joinsWriteQueue is set by routeSpread for a write that waits in Conn.writeQueue.
-	joinsWriteQueue bool
+	// expiresKey is set by handler.check if the command sets an expiry in the past.
+	expiresKey bool
+	// isOrdered is set by takeVerdict, and isQueued if the command is to wait in Conn.writeQueue.
+	isOrdered, isQueued bool
 	// placement is set by route, unless the port or the geoExecutor executes the command.
 	placement redis.Placement
 }
@@ -45,6 +47,14 @@ func (cmd *command) encoded() []byte {
 		return cmd.raw
 	}
 	return resp.AppendCommand(nil, cmd.words...)
+}
+
+// size estimates the memory of the command's words. It exceeds the length of their encoding.
+func (cmd *command) size() (bytes int) {
+	for _, word := range cmd.words {
+		bytes += wordBytes + len(word)
+	}
+	return bytes
 }
 
 // effect returns how the command changes data. t is the open transaction, or nil.
@@ -97,7 +107,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
-		if c.exclusiveCommands > 0 || c.replies.size() >= c.server.MaxPendingCommands || len(c.calls.waiting) > 0 || c.largeCommands.isWaiting() {
+		if c.order.IsExclusive() || c.replies.size() >= c.server.MaxPendingCommands || len(c.calls.waiting) > 0 || c.largeCommands.isWaiting() {
 			c.pauseInput()
 			return consumed, 0, nil
 		}
@@ -169,6 +179,9 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		entry := cmd.Command // a handler may replace it
 		v = c.stats.execute(c, cmd)
 		c.replies.currentEffect = noEffect
+		if v == proceed && cmd.isOrdered && !cmd.isQueued {
+			c.order.Started(&c.request, c.replies.nextNumber())
+		}
 		if c.stats.Watched() && v == proceed {
 			c.feedMonitors(entry, words)
 		}
@@ -256,16 +269,11 @@ func (c *Conn) admit(cmd *command) verdict {
 		}
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
-	if c.db.layout != c.calls.layout || c.calls.hasRebuiltCall { // commands are ordered by their hash keys
-		if !c.replies.isEmpty() {
-			return postpone
-		}
-		c.calls.layout, c.calls.hasRebuiltCall = c.db.layout, false
-	}
 	switch {
+	case !c.order.Enter(cmd.orderClass(), c.db.layout, c.replies.isEmpty()):
+		return postpone
 	case cmd.inTransaction:
-	case (cmd.Has(redis.Barrier) || cmd.mayBlock || cmd.usesGeoIndex) && !c.replies.isEmpty(),
-		cmd.Has(redis.ShowsMode) && !c.db.knowsLayout() && c.awaitMetadata(routingTimeout),
+	case cmd.Has(redis.ShowsMode) && !c.db.knowsLayout() && c.awaitMetadata(routingTimeout),
 		cmd.Has(redis.FreshRoutes) && c.db.redirectsBySlot() && !c.routesAreUsable(c.db.table.View()):
 		return postpone
 	}
@@ -277,8 +285,6 @@ func (c *Conn) admit(cmd *command) verdict {
 func (c *Conn) route(cmd *command) verdict {
 	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.inTransaction
 	switch {
-	case len(c.calls.crossTagUses) > 0 && c.mustWaitForCrossTag(cmd):
-		return postpone
 	case onPrimary && c.db.geoIndex != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
 	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.usesGeoIndex:
@@ -292,11 +298,9 @@ func (c *Conn) route(cmd *command) verdict {
 		return c.transaction.placeCommand(cmd, c.db.layout)
 	case cmd.Route == redis.ToTable:
 		return proceed
-	case c.db.layout.Spread:
-		return c.routeSpread(cmd)
-	case cmd.placement.Spread && cmd.Split == redis.Whole:
+	case cmd.placement.Spread && cmd.Split == redis.Whole && !c.db.layout.Spread:
 		return redis.CrossSlot
-	case c.couldOvertake(cmd):
+	case !c.admitCommand(cmd):
 		return postpone
 	case c.db.redirectsBySlot() && cmd.placement.Keys > 0 && !cmd.placement.Spread && !cmd.mayBlock:
 		return c.redirect(cmd.placement.First)
@@ -330,8 +334,8 @@ func (c *Conn) execute(cmd *command) verdict {
 // forward sends a command to the primaries of its keys.
 func forward(c *Conn, cmd *command) verdict {
 	switch {
-	case cmd.joinsWriteQueue:
-		c.enqueueWrite(cmd)
+	case cmd.isQueued:
+		c.enqueue(batchEntry{text: cmd.encoded(), hashKey: cmd.placement.Hash})
 	case cmd.placement.Spread && !c.db.layout.Spread:
 		return startSplit(c, cmd)
 	default:
@@ -342,13 +346,8 @@ func forward(c *Conn, cmd *command) verdict {
 
 // prepareCommandCall reserves the reply to a command that is one request, and prepares its call.
 func (c *Conn) prepareCommandCall(cmd *command) *Call {
-	number := c.replies.reserve()
-	call := c.prepareCall(&c.db.scope, number, 0, cmd.isWrite, cmd.placement.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.placement.Spread})
-	if cmd.placement.Spread {
-		c.calls.markCrossTag(call, &c.currentTags)
-	} else if cmd.isWrite && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {
-		c.latestWrites.add(call.Hash, number)
-	}
+	req := proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.placement.Spread}
+	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, cmd.isWrite, cmd.placement.Hash, &req)
 	if cmd.placement.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {
 		call.keyFingerprint = maphash.Bytes(keySeed, cmd.placement.First)
 	}

@@ -20,7 +20,7 @@ func (l *callList) unfinishedPredecessor(call *Call) *Call {
 		return nil
 	}
 	for _, earlier := range slices.Backward(l.active[l.head:l.indexOf(call.firstSeq)]) {
-		if earlier != nil && earlier.crossTag == nil && link.Awaits(&earlier.retry.link) {
+		if earlier != nil && !earlier.isCrossTag && link.Awaits(&earlier.retry.link) {
 			return earlier
 		}
 	}

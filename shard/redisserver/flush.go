@@ -106,7 +106,7 @@ func flush(c *Conn, tables []*routes.Table) {
 		}
 	}
 	number := c.replies.add(pendingReply{missingParts: len(tables), split: redis.All, parts: make([][]byte, len(tables))})
-	c.exclusiveCommands++
+	c.order.BeginExclusive()
 	left := len(tables)
 	for i, t := range tables {
 		call := c.prepareWalk(number, true, newFlushWalker())
@@ -119,7 +119,7 @@ func flush(c *Conn, tables []*routes.Table) {
 				return nil, false
 			}
 			if left--; left == 0 {
-				c.exclusiveCommands--
+				c.order.EndExclusive()
 			}
 			outcome := strings.TrimSpace(string(text[1:]))
 			if text[0] == '+' {

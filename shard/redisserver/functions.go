@@ -13,7 +13,7 @@ import (
 // for a lease, and a change of libraries is acknowledged only after all leases have ended.
 
 func init() {
-	call := handler{check: gatedBy(clusterversion.RedisFunctions), run: callFunction, queue: queueFunction}
+	call := handler{check: gatedBy(clusterversion.RedisFunctions), run: callFunction, queue: queueFunction, mayBatch: true}
 	registerHandlers(map[string]handler{
 		"fcall":    call,
 		"fcall_ro": call,
@@ -63,8 +63,7 @@ func callFunction(c *Conn, cmd *command) verdict {
 	case !c.db.layout.Single:
 		use.answers = redis.FunctionQuestion(name).AppendAnswer(nil, found.text)
 	}
-	c.startScript(cmd, use)
-	return proceed
+	return c.startScript(cmd, use)
 }
 
 // queueFunction leaves the lookup to EXEC, because the library may change until then.

@@ -11,15 +11,17 @@ import (
 // GET and the parts of a split MGET use the native GET, which is cheaper than a Redis command.
 
 func getString(c *Conn, cmd *command) verdict {
-	c.startGet(&c.db.scope, c.replies.reserve(), 0, cmd.placement.Hash, cmd.words[1])
+	if cmd.isQueued {
+		return forward(c, cmd)
+	}
+	c.startGet(&c.db.scope, c.replies.reserve(), 0, cmd.placement.Hash, c.request.Hash, cmd.words[1])
 	return proceed
 }
 
 // startGet reads a string. If a write to the same hash key is in flight, the read is ordered behind
-// it as a Redis command. Only such a command can be tracked.
-func (c *Conn) startGet(in *scope, number uint64, part int, hash, name []byte) {
-	h := proto.KeyHash(hash)
-	if c.calls.hasActiveWrite(h) || c.tracking.tracksReads(in) {
+// it as a Redis command. Only such a command can be tracked. h is the partition hash.
+func (c *Conn) startGet(in *scope, number uint64, part int, hash []byte, h uint64, name []byte) {
+	if c.order.ChainLength(h) > 0 || c.tracking.tracksReads(in) {
 		req, convert := getAsCommand(c.replies.at(number), name)
 		call := c.prepareCall(in, number, part, false, hash, &req)
 		call.convertReply = convert

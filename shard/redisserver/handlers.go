@@ -1,6 +1,8 @@
 package redisserver
 
 import (
+	"time"
+
 	"pegasus/engine/redis"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/resp"
@@ -11,12 +13,15 @@ import (
 // redis knows nothing of connections. With the zero value, the command goes to the primary of its
 // keys.
 type handler struct {
-	// check refuses a command for its arguments or the server's configuration.
+	// check refuses a command for its arguments or the server's configuration. It may also note
+	// what they mean for its order.
 	check func(*Conn, *command) verdict
 	// respond answers a command that needs no request. In a transaction it runs after the commit.
 	respond func(c *Conn, words [][]byte, w *resp.Writer)
 	// run takes the place of respond and forward outside a transaction, and queue inside one.
 	run, queue func(*Conn, *command) verdict
+	// mayBatch says that run can put the command into the writeQueue, as forward does.
+	mayBatch bool
 	// geo executes a geo command on a geo table. It may keep the words.
 	geo func(*geoExecutor, *redis.Command, [][]byte) verdict
 }
@@ -34,11 +39,16 @@ func registerHandlers(byName map[string]handler) {
 func init() {
 	search := handler{geo: (*geoExecutor).search}
 	registerHandlers(map[string]handler{
-		"get":   {run: getString},
+		"get":   {run: getString, mayBatch: true},
 		"copy":  {check: copyStaysInDatabase},
 		"hscan": {run: scanKey},
 		"sscan": {run: scanKey},
 		"zscan": {run: scanKey},
+
+		"expire":    {check: notePastExpiry(nil)},
+		"pexpire":   {check: notePastExpiry(nil)},
+		"expireat":  {check: notePastExpiry(time.Time.Unix)},
+		"pexpireat": {check: notePastExpiry(time.Time.UnixMilli)},
 
 		"publish":  {check: checkChannel},
 		"spublish": {check: checkChannel},

@@ -65,7 +65,7 @@ func (l *largeCommands) execute(cmd *command) verdict {
 	l.isStarting = true
 	v := c.execute(cmd)
 	l.isStarting, l.staging = false, staging{}
-	l.running = append(l.running, largeCommand{bytes, c.replies.headNumber + uint64(c.replies.size())})
+	l.running = append(l.running, largeCommand{bytes, c.replies.nextNumber()})
 	l.releaseAnswered()
 	return v
 }

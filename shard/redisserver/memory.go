@@ -72,7 +72,7 @@ func (c *Conn) endReply(w *resp.Writer) []byte {
 // releaseReplyRoom ends the reservation of a reply that is complete, and counted as output or as
 // queued.
 func (c *Conn) releaseReplyRoom() {
-	if c.room.Held() > 0 && c.exclusiveCommands == 0 {
+	if c.room.Held() > 0 && !c.order.IsExclusive() {
 		c.host.CountOutput()
 		c.room.Release()
 	}

@@ -1,75 +1,98 @@
 package redisserver
 
 import (
+	"time"
+
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+	"pegasus/shard/internal/redis/order"
 )
 
-// couldOvertake reports whether a command must be postponed to keep its order with the active
-// calls. It changes no state, and ignores queued writes and calls across hash keys; for those,
-// startConditionOf decides.
-func (c *Conn) couldOvertake(cmd *command) bool {
-	// A value that is read before WATCH takes effect may change unnoticed, and a read or WATCH in
-	// flight must not see a later write.
-	waits := c.pendingWatches > 0
+// This file describes commands and transactions to package order, which has the rules.
+
+func (cmd *command) orderClass() order.Class {
+	switch {
+	case cmd.inTransaction:
+		return order.Ordinary
+	case cmd.Has(redis.Barrier), cmd.mayBlock, cmd.usesGeoIndex:
+		return order.Barrier
+	case cmd.Route == redis.ToKeys, cmd.Name == "multi", cmd.Name == "exec":
+		return order.Ordinary
+	case cmd.Name == "watch":
+		return order.Watch
+	}
+	return order.Local
+}
+
+func (cmd *command) orderKind() order.Kind {
+	switch {
+	case !cmd.isWrite:
+		return order.Read
+	case cmd.Has(redis.Announces):
+		return order.Push
+	case cmd.Has(redis.Signals), cmd.expiresKey:
+		return order.Signal
+	case cmd.Has(redis.Releases):
+		return order.Deletion
+	}
+	return order.Write
+}
+
+// notePastExpiry returns the check of EXPIRE or a variant, which may release a lock by deleting its
+// key. epochTime converts a time to the unit of the argument, or is nil if that is relative.
+func notePastExpiry(epochTime func(time.Time) int64) func(*Conn, *command) verdict {
+	return func(c *Conn, cmd *command) verdict {
+		at, _ := resp.ParseInt(cmd.words[2])
+		cmd.expiresKey = at <= 0 || epochTime != nil && at <= epochTime(c.host.Time())
+		return proceed
+	}
+}
+
+// addFurtherKeys adds the keys outside the first hash key of a command that has been placed.
+func (cmd *command) addFurtherKeys(r *order.Request, layout keystore.Layout) {
+	r.AnyKey = r.AnyKey || cmd.MayUseAnyKey(cmd.words) || cmd.Route == redis.ToTable
 	if cmd.placement.Spread {
-		cmd.EachKey(cmd.words, func(i int) bool {
-			hash := proto.KeyHash(c.db.layout.HashKey(cmd.words[i]))
-			waits = waits || cmd.isWrite && c.calls.hasActiveRead(hash) || !cmd.isWrite && c.calls.readMustWait(hash)
-			return !waits
-		})
-		return waits
+		r.CrossTag = true
+		cmd.EachUsedKey(cmd.words, func(key []byte) { r.AddKey(proto.KeyHash(layout.HashKey(key))) })
 	}
-	if !cmd.isWrite {
-		return waits || c.calls.usesWriteIDs && c.calls.readMustWait(proto.KeyHash(cmd.placement.Hash))
+}
+
+// admitCommand reports whether a command on keys may be started or queued.
+func (c *Conn) admitCommand(cmd *command) bool {
+	hash, r := proto.KeyHash(cmd.placement.Hash), &c.request
+	r.Reset(cmd.orderKind(), hash)
+	if cmd.placement.Keys > 0 || cmd.Keys.Optional { // a script need not declare its keys
+		r.AddKey(hash)
 	}
-	hash := proto.KeyHash(cmd.placement.Hash)
-	mayWriteKeys := cmd.placement.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys
-	return waits || mayWriteKeys && c.calls.hasActiveRead(hash) ||
-		cmd.Has(redis.Announces) && c.latestWrites.hasUnansweredElsewhere(hash, &c.replies)
-}
-
-// Pipelined writes to different partitions run concurrently. But a producer often stores a job and
-// pushes its name in one pipeline, and the consumer must find the job. So a push (see
-// redis.Announces) waits for the connection's earlier writes under other hash keys, unless those
-// are pushes too.
-
-// latestWrites holds a connection's latest write that is not a push (0), and the latest one with
-// another hash (1). Replies leave in order, so the two show whether a write outside any given hash
-// is unanswered. In the spread layout, pushes count too.
-type latestWrites [2]struct {
-	hash     uint64
-	replyEnd uint64 // replyEnd is the number of the write's reply plus 1, or 0 without a write.
-}
-
-// add records a write with the partition hash of its keys.
-func (s *latestWrites) add(hash, number uint64) {
-	if s[0].hash != hash {
-		s[1] = s[0]
+	if cmd.placement.Spread || cmd.MovableKeys() {
+		cmd.addFurtherKeys(r, c.db.layout)
 	}
-	s[0].hash, s[0].replyEnd = hash, number+1
+	return cmd.takeVerdict(c.order.Admit(r)) && (!cmd.isQueued || c.mayQueueCommand(cmd))
 }
 
-// addForAllHashes records a write with several hash keys.
-func (s *latestWrites) addForAllHashes(number uint64) {
-	s.add(0, number)
-	s.add(1, number)
-}
-
-// changeTable makes the writes so far count as under another hash key than any later one.
-func (s *latestWrites) changeTable() { s[1] = s[0] }
-
-// hasUnanswered reports whether any write is unanswered.
-func (s *latestWrites) hasUnanswered(replies *replyQueue) bool {
-	return s[0].replyEnd > replies.headNumber
-}
-
-// hasUnansweredElsewhere reports whether a write with a hash other than the given one is
-// unanswered.
-func (s *latestWrites) hasUnansweredElsewhere(hash uint64, replies *replyQueue) bool {
-	latest := &s[0]
-	if latest.hash == hash {
-		latest = &s[1]
+// admitTransaction is admitCommand for EXEC. It completes the keys of the transaction.
+func (c *Conn) admitTransaction(cmd *command, t *transaction) bool {
+	layout := c.db.layout
+	t.adaptToLayout(layout)
+	for _, w := range c.watchedKeys {
+		t.addHashKey(layout.HashKey(w.name))
 	}
-	return latest.replyEnd > replies.headNumber
+	if t.hashKey == nil {
+		t.addHashKey(layout.HashKey(nil))
+	}
+	c.request = t.request
+	if t.hasPush {
+		c.request.Kind = order.PushWithData
+	} else if t.hasWrite {
+		c.request.Kind = order.Signal
+	}
+	return cmd.takeVerdict(c.order.Admit(&c.request)) && (!cmd.isQueued || c.mayQueueTransaction(t))
+}
+
+// takeVerdict notes the verdict on Conn.request, and returns false if the command is to wait.
+func (cmd *command) takeVerdict(v order.Verdict) bool {
+	cmd.isOrdered, cmd.isQueued = true, v == order.Queue
+	return v != order.Wait
 }

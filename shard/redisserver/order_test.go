@@ -23,6 +23,7 @@ import (
 	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/redis/inspect"
+	"pegasus/shard/internal/redis/order"
 )
 
 // partition models a partition as clients see it: writes are evaluated in order of arrival, and
@@ -383,7 +384,7 @@ func (p *partition) one(t testing.TB, line string) string {
 // TestOnlyWritesOfItsKeyOvertakeAWrite has more keys than buckets, some of one hash tag, each
 // written once, and partitions that refuse much.
 func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
-	const keys = 4 * hashBuckets
+	const keys = 4 * order.Buckets
 	for seed := range uint64(10) {
 		h := newFakeHost(t, seed)
 		h.refusalPercent = 20

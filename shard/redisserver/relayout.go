@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/redis/order"
 )
 
 // The shell's set_layout replaces a table by one with other hash keys. A request that was built
@@ -40,11 +41,11 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 	return all, last
 }
 
-// adaptToLayout adapts a call to the layout of its table. It returns false if the call has ended or
-// must wait instead.
+// adaptToLayout adapts a call to the new layout of its table. It returns false if the call has
+// ended or must wait instead.
 func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	c := l.conn
-	if call.layout == layout || call.geoIndex != nil { // geo tables have no layout
+	if call.geoIndex != nil { // geo tables have no layout
 		return true
 	}
 	// It was ordered among the earlier calls by other hash keys, so it waits for them. A lookup
@@ -63,7 +64,8 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	if !l.resetWriteID(call) || (layout.Spread || layout.Single) && !l.rejoinParts(call) {
 		return false
 	}
-	l.hasRebuiltCall, call.layout = true, layout
+	call.layout = layout
+	c.order.Rebuilt()
 	if call.Code == proto.CodeGet {
 		_, name := redis.StringArg(call.Args)
 		call.Args = redis.AppendStringArg(nil, layout.HashKey(name), name)
@@ -79,7 +81,7 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	case !at.Spread, layout.Spread:
 		req.HashKey, req.CrossTag = at.Hash, at.Spread
 		if at.Spread {
-			l.markRebuiltCrossTag(call)
+			l.markCrossTag(call)
 		}
 		l.rehash(call, proto.KeyHash(at.Hash))
 		call.Args = req.AppendArgs(nil)
@@ -91,9 +93,6 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	default:
 		in, number := call.scope, call.replyNumber
 		cmd.words, cmd.isWrite, call.isSuperseded = cloneWords(cmd.words), cmd.Write, true
-		if plantedbug.Is(SkipEndOfSplitCall) {
-			call.convertReply = nil
-		}
 		l.finish(call, []byte(tableReplacedReply))
 		startParts(c, in, &cmd, number)
 	}
@@ -133,15 +132,14 @@ func (l *callList) rejoinParts(first *Call) bool {
 	}
 	if isWindowed {
 		words, c.windowedSplit = c.windowedSplit.words, nil
-		c.exclusiveCommands--
+		c.order.EndExclusive()
 	}
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
 	for _, part := range others {
 		l.finish(part, []byte(tableReplacedReply))
 	}
-	*l.activeCounter(first)--
 	first.Code, first.isWrite, first.convertReply = proto.CodeRedisRead, write, nil
-	*l.activeCounter(first)++
+	l.count(first)
 	if write {
 		first.Code, req.Connection = proto.CodeRedisWrite, c.id
 	}
@@ -169,13 +167,10 @@ func (t *transaction) adaptToLayout(layout keystore.Layout) {
 		return
 	}
 	at, _ := placeAll(layout, slices.Concat(t.commands.chunks...))
-	t.layout, t.hashKey, t.tags, t.isAborted = layout, nil, tagSet{}, t.isAborted || at.Spread && !layout.Spread
+	t.layout, t.hashKey, t.isAborted = layout, nil, t.isAborted || at.Spread && !layout.Spread
+	t.request = order.Request{CrossTag: at.Spread, AnyKey: t.request.AnyKey || at.Spread}
 	if at.Keys > 0 {
-		t.hashKey = append([]byte{}, at.Hash...)
-	}
-	if layout.Spread && (at.Keys > 0 || at.Spread) {
-		t.tags.add(at.Hash)
-		t.tags.hasSeveral, t.tags.isIncomplete = at.Spread, at.Spread
+		t.addHashKey(at.Hash)
 	}
 }
 

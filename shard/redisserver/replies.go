@@ -80,6 +80,18 @@ type pendingReply struct {
 func (q *replyQueue) size() int     { return len(q.pending) - q.head }
 func (q *replyQueue) isEmpty() bool { return q.size() == 0 }
 
+// nextNumber returns the number of the next entry.
+func (q *replyQueue) nextNumber() uint64 { return q.headNumber + uint64(q.size()) }
+
+// firstIncomplete returns the number of the first reply that has not arrived.
+func (q *replyQueue) firstIncomplete() uint64 {
+	number := q.headNumber
+	for number < q.nextNumber() && q.at(number).missingParts == 0 {
+		number++
+	}
+	return number
+}
+
 // willDrop reports whether a reply will not be sent, because the connection closes before it.
 func (q *replyQueue) willDrop(number uint64) bool { return q.isTruncated && number >= q.truncatedAt }
 

@@ -32,7 +32,7 @@ func (l *callList) deadline(call *Call) int64 {
 	if call.hasFailoverLimit || call.inFlight && call.retry.Identified() { // an overloaded primary would refuse it
 		limit = l.conn.server.Limits.Failover
 	}
-	if call.crossTag != nil && call.hasFailoverLimit && call.inFlight && call.isWrite { // likewise, after its last retry
+	if call.isCrossTag && call.hasFailoverLimit && call.inFlight && call.isWrite { // likewise, after its last retry
 		limit += l.conn.server.Limits.Reply
 	}
 	start := max(call.firstAttemptAt, l.progress.restartedAt(call.firstSeq))
@@ -54,8 +54,8 @@ func (l *callList) maxTimeLimit() time.Duration {
 // and a coordinator reports that of a participant as overload.
 func (l *callList) noteRefusal(call *Call, code proto.ErrCode) {
 	call.lastRefusal = code
-	call.wasRerouted = call.wasRerouted || code == proto.ErrBusy && call.crossTag != nil
-	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded || call.crossTag != nil {
+	call.wasRerouted = call.wasRerouted || code == proto.ErrBusy && call.isCrossTag
+	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded || call.isCrossTag {
 		call.hasFailoverLimit = l.maxTimeLimit() == l.conn.server.Limits.Failover
 	}
 	l.extendForSlowReaders(call)

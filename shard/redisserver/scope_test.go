@@ -9,6 +9,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/redis/order"
 )
 
 // withKeys returns a command with n keys, each followed by a suffix.
@@ -158,7 +159,7 @@ func TestEveryCommandEndsOnceWhenItsTableChanges(t *testing.T) {
 		"watch a b;multi;incr a;incr b;exec",
 		"set a 1;blmove q p left left 0.01;dbsize",
 		`set a 1;eval "return redis.call('incr',KEYS[1])" 1 b`,
-		withKeys("del", maxListedTags+1, ""),
+		withKeys("del", order.MaxListedTags+1, ""),
 	}
 	for _, layout := range allLayouts {
 		for name, change := range changes {

@@ -72,7 +72,7 @@ func (d *scriptCall) convertReply(call *Call, reply []byte) ([]byte, bool) {
 	switch q, asked := redis.QuestionIn(reply); {
 	case asked && d.questions == maxQuestions:
 		reply = []byte(tooManyQuestionsReply)
-	case asked && !call.isExclusive && !c.isLastCommand(call):
+	case asked && !call.isExclusive && !c.mayBecomeExclusive(call):
 		reply = []byte(questionTooLateReply)
 	case asked:
 		if _, answered := q.AnswerIn(d.answers); !answered { // otherwise the script has imitated it
@@ -93,17 +93,18 @@ func (d *scriptCall) convertReply(call *Call, reply []byte) ([]byte, bool) {
 	return d.nextConverter(call, reply)
 }
 
-// isLastCommand reports whether a call's command can still be made exclusive. A SELECT whose reply
-// is muted leaves no trace in the reply queue.
-func (c *Conn) isLastCommand(call *Call) bool {
-	return call.replyNumber == c.replies.headNumber+uint64(c.replies.size())-1 && call.table == c.db.table
+// mayBecomeExclusive reports whether no later command that depends on a call has begun. In the
+// spread layout those wait for every script. A SELECT whose reply is muted leaves no trace in the
+// reply queue.
+func (c *Conn) mayBecomeExclusive(call *Call) bool {
+	return (call.replyNumber+1 == c.replies.nextNumber() || call.layout.Spread) && call.table == c.db.table
 }
 
 // suspend keeps the call from being sent or timing out until resume.
 func (d *scriptCall) suspend() {
 	if !d.call.isExclusive {
 		d.call.isExclusive = true
-		d.conn.exclusiveCommands++
+		d.conn.order.BeginExclusive()
 	}
 	d.call.isSuspended, d.call.wasAttempted = true, false
 }

@@ -18,11 +18,23 @@ func (c *Conn) scriptMustWait(cmd *command) bool {
 	return c.isUnroutedScript(cmd) && !cmd.inTransaction && !c.replies.isEmpty()
 }
 
-// startScript sends EVAL or FCALL.
-func (c *Conn) startScript(cmd *command, use scriptUse) {
-	call, unrouted := c.prepareCommandCall(cmd), c.isUnroutedScript(cmd)
-	addScriptRetries(c, call, unrouted)
-	use.start(c, call, unrouted)
+// startScript sends or queues EVAL or FCALL. In the spread layout, all later commands on keys wait
+// for a script that may write, so it starts the queue if there are any.
+func (c *Conn) startScript(cmd *command, use scriptUse) verdict {
+	unrouted := c.isUnroutedScript(cmd)
+	hasFollowers := c.db.layout.Spread && cmd.isWrite && c.replies.pipeline.hasMoreInput
+	switch {
+	case (cmd.isQueued || hasFollowers) && !unrouted && !use.mayAsk && c.writeQueue.hasRoom(cmd.size()+len(use.answers)):
+		cmd.isQueued = true
+		c.enqueue(batchEntry{text: cmd.encoded(), hashKey: cmd.placement.Hash, scripts: use})
+	case cmd.isQueued:
+		return postpone
+	default:
+		call := c.prepareCommandCall(cmd)
+		addScriptRetries(c, call, unrouted)
+		use.start(c, call, unrouted)
+	}
+	return proceed
 }
 
 // addScriptRetries prepares the call of a script for two replies after which it is sent again. A
@@ -30,7 +42,7 @@ func (c *Conn) startScript(cmd *command, use scriptUse) {
 // key runs in the partition of the first key that it uses; no other command may be in flight then.
 func addScriptRetries(c *Conn, call *Call, unrouted bool) {
 	var denial []byte
-	layout := c.db.layout
+	layout := call.layout
 	call.convertReply = func(call *Call, reply []byte) ([]byte, bool) {
 		var req proto.RedisRequest
 		if reply[0] != '-' || req.DecodeArgs(call.Args) != nil {
@@ -42,9 +54,8 @@ func addScriptRetries(c *Conn, call *Call, unrouted bool) {
 			c.calls.rehash(call, proto.KeyHash(req.HashKey))
 		case call.isWrite && bytes.Equal(reply, errorText(proto.ErrACLDeny)):
 			denial, req.Commands = bytes.Clone(reply), asReadOnly(req.Commands)
-			*c.calls.activeCounter(call)--
 			call.Code, call.isWrite = proto.CodeRedisRead, false
-			*c.calls.activeCounter(call)++
+			c.calls.count(call)
 		case denial != nil && redis.ScriptNeedsWrite(reply):
 			return denial, true
 		default:

@@ -37,9 +37,9 @@ func (s *scriptFinder) awaitLookup(words [][]byte, start func(done func(scriptRe
 	command := maphash.Bytes(keySeed, resp.AppendCommand(nil, words...))
 	if !s.isActive || s.commandHash != command { // the earlier one failed meanwhile
 		s.scriptLookup = scriptLookup{commandHash: command, isActive: true}
-		s.conn.exclusiveCommands++
+		s.conn.order.BeginExclusive()
 		start(func(result scriptResult) {
-			s.conn.exclusiveCommands--
+			s.conn.order.EndExclusive()
 			s.result, s.isDone = result, true
 			s.conn.flushReplies()
 		})
@@ -137,10 +137,9 @@ func evalHandler(withSource string) handler {
 			t.scripts.runsScript, t.scripts.mayAsk = true, t.scripts.mayAsk || found.mayAsk
 			return queueForPrimary(c, cmd)
 		}
-		c.startScript(cmd, scriptUse{runsScript: true, mayAsk: found.mayAsk})
-		return proceed
+		return c.startScript(cmd, scriptUse{runsScript: true, mayAsk: found.mayAsk})
 	}
-	return handler{run: eval, queue: eval}
+	return handler{run: eval, queue: eval, mayBatch: true}
 }
 
 var noScriptReply = []byte("-" + redis.NoScript + "\r\n")
@@ -352,11 +351,11 @@ func (s *scriptFinder) flush(done func(scriptResult)) {
 // flushAfterExec is SCRIPT FLUSH in a transaction. The next command waits for it.
 func (s *scriptFinder) flushAfterExec(w *resp.Writer) {
 	c := s.conn
-	c.exclusiveCommands++
+	c.order.BeginExclusive()
 	c.host.After(0, func() {
 		if !c.closed {
 			s.flush(func(scriptResult) {
-				c.exclusiveCommands--
+				c.order.EndExclusive()
 				c.flushReplies()
 			})
 		}

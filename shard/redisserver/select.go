@@ -101,7 +101,7 @@ func (c *Conn) refuseAndClose(why error) verdict {
 func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
 	if number, table, ok := c.server.resolveDatabase(words[1]); ok {
 		if table != c.db.table.Name {
-			c.latestWrites.changeTable()
+			c.order.ChangeTable()
 		}
 		c.db.switchTo(number, table)
 		_, err := strconv.Atoi(string(words[1]))

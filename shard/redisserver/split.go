@@ -43,9 +43,6 @@ func startParts(c *Conn, in scope, cmd *command, number uint64) {
 	s := splitCommand{scope: in, conn: c, cmd: cmd.Command, words: cmd.words, replyNumber: number}
 	a := c.replies.at(number)
 	*a = pendingReply{missingParts: n, isWrite: cmd.isWrite, split: cmd.Split, parts: make([][]byte, n), isMuted: a.isMuted}
-	if cmd.isWrite {
-		c.latestWrites.addForAllHashes(s.replyNumber)
-	}
 	if s.windowSize = min(maxSplitWindow, max(maxSplitWindowBytes*n/(len(cmd.raw)+1), 1)); n <= s.windowSize {
 		for i := range n {
 			s.startPart(i)
@@ -58,7 +55,7 @@ func startParts(c *Conn, in scope, cmd *command, number uint64) {
 	} else {
 		c.windowedSplit.words = cloneWords(cmd.words)
 	}
-	c.exclusiveCommands++
+	c.order.BeginExclusive()
 	c.windowedSplit.fillWindow()
 }
 
@@ -67,7 +64,7 @@ func (s *splitCommand) startPart(i int) {
 	part := s.words[1+i*step : 1+(i+1)*step]
 	hash := s.layout.HashKey(part[0])
 	if s.cmd.Split == redis.List {
-		c.startGet(&s.scope, s.replyNumber, i, hash, part[0])
+		c.startGet(&s.scope, s.replyNumber, i, hash, proto.KeyHash(hash), part[0])
 		return
 	}
 	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
@@ -83,7 +80,7 @@ func (s *splitCommand) fillWindow() {
 		i := s.startedParts
 		if s.startedParts++; s.startedParts == n {
 			c.windowedSplit = nil
-			c.exclusiveCommands--
+			c.order.EndExclusive()
 		}
 		if s.hasFailedPart {
 			c.fillReply(s.replyNumber, i, []byte(tryAgainReply))

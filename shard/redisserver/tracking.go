@@ -110,7 +110,7 @@ func (t *trackingState) updateAfterCommand(cmd *command) {
 	}
 	c := t.conn
 	if c.db.tracksReads {
-		t.readsEnd = c.replies.headNumber + uint64(c.replies.size())
+		t.readsEnd = c.replies.nextNumber()
 	}
 	switch {
 	case cmd.Command == nil:

@@ -17,10 +17,6 @@ func (cmd *command) mayDeliverJob(t *transaction) bool {
 	return !cmd.inTransaction && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.hasPop && cmd.Name == "exec")
 }
 
-// markCrossTagWrite marks the reply to a write across hash keys. Its coordinator replies before the
-// other partitions have invalidated their keys, and the client would read its old values.
-func (a *pendingReply) markCrossTagWrite() { a.isCrossTagWrite = !a.isMuted }
-
 // delayForInvalidations reports whether a reply has to wait for invalidations. If so, it calls
 // fillReply again after them.
 func (t *trackingState) delayForInvalidations(number uint64, text []byte) bool {

@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/order"
 )
 
 // transaction holds the commands that a connection has queued since MULTI, until EXEC, DISCARD or
@@ -20,10 +21,10 @@ type transaction struct {
 	// commands holds the encoded commands for the primary, and commandCount is their number.
 	commands     chunkedBuffer
 	commandCount int
-	// hashKey is the hash key that all keys share, or nil before the first key. In the spread
-	// layout, tags collects the hash keys instead. Both are valid only for layout.
+	// hashKey is the hash key of the first key, or nil before that. Except in the spread layout, all
+	// keys share it. request has the keys for Conn.order. Both are valid only for layout.
 	hashKey  []byte
-	tags     tagSet
+	request  order.Request
 	layout   keystore.Layout
 	hasWrite bool
 	hasPush  bool // A command has the flag redis.Announces.
@@ -104,19 +105,27 @@ func multi(c *Conn, _ *command) verdict {
 // placeCommand refuses a command that needs another hash key than the earlier ones.
 func (t *transaction) placeCommand(cmd *command, layout keystore.Layout) verdict {
 	t.adaptToLayout(layout)
-	if layout.Spread {
-		return t.placeSpread(cmd)
+	if cmd.placement.Keys > 0 {
+		t.addHashKey(cmd.placement.Hash)
 	}
-	if t.hashKey == nil && cmd.placement.Keys > 0 {
-		t.hashKey = append([]byte{}, cmd.placement.Hash...)
-	}
+	cmd.addFurtherKeys(&t.request, layout)
 	switch {
-	case cmd.placement.Within(t.hashKey):
+	case layout.Spread, cmd.placement.Within(t.hashKey):
 		return proceed
 	case cmd.Route == redis.ToTable:
 		return verdict(redis.NotInTransaction(cmd.words[0]))
 	}
 	return redis.CrossSlot
+}
+
+// addHashKey adds the hash key of a key that the transaction uses or watches.
+func (t *transaction) addHashKey(hashKey []byte) {
+	hash := proto.KeyHash(hashKey)
+	if t.hashKey == nil {
+		t.hashKey, t.request.Hash = append([]byte{}, hashKey...), hash
+	}
+	t.request.AddKey(hash)
+	t.request.CrossTag = t.request.CrossTag || !bytes.Equal(hashKey, t.hashKey)
 }
 
 // queueForPrimary adds a command to the request of the transaction.
@@ -150,11 +159,7 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 
 // queueLocal adds a command that handler.respond answers.
 func queueLocal(c *Conn, cmd *command) verdict {
-	size := 0
-	for _, word := range cmd.words {
-		size += wordBytes + len(word)
-	}
-	if v := c.transaction.reserveLocal(size); v != proceed {
+	if v := c.transaction.reserveLocal(cmd.size()); v != proceed {
 		return v
 	}
 	respond, words := cmd.handler.respond, cloneWords(cmd.words)
@@ -191,31 +196,12 @@ func (t *transaction) deferReply(reply []byte) []byte {
 	return t.addLocal(func(w *resp.Writer) { w.B = append(w.B, reply...) })
 }
 
-func exec(c *Conn, _ *command) verdict {
+func exec(c *Conn, cmd *command) verdict {
 	t, watched := c.transaction, c.watchedKeys
 	if t == nil {
 		return "ERR EXEC without MULTI"
 	}
-	var tags *tagSet
-	t.adaptToLayout(c.db.layout)
-	switch {
-	case c.db.layout.Spread:
-		if tags = t.tagsWith(watched); c.startConditionOf(tags, t.hasWrite, true) != startNow {
-			return postpone
-		}
-		t.hashKey = tags.firstHashKey
-		if t.hasWrite {
-			c.advanceDeletionBarrier()
-		}
-	case t.hashKey != nil:
-	case len(watched) > 0:
-		t.hashKey = c.db.layout.HashKey(watched[0].name)
-	default:
-		t.hashKey = c.db.layout.HashKey(nil)
-	}
-	h := proto.KeyHash(t.hashKey)
-	if c.pendingWatches > 0 || c.calls.hasActiveRead(h) || !t.hasWrite && c.calls.readMustWait(h) ||
-		t.hasPush && c.latestWrites.hasUnansweredElsewhere(h, &c.replies) {
+	if !c.admitTransaction(cmd, t) {
 		return postpone
 	}
 	misplaced := c.checkWatchedKeys(t)
@@ -227,7 +213,7 @@ func exec(c *Conn, _ *command) verdict {
 		commands.add(resp.AppendCommand(nil, []byte(redis.Watched), w.name, w.digest))
 	}
 	commands.chunks, commands.bytes = append(commands.chunks, t.commands.chunks...), commands.bytes+t.commands.bytes
-	req := proto.RedisRequest{Together: true, CrossTag: tags != nil && tags.hasSeveral}
+	req := proto.RedisRequest{Together: true, CrossTag: t.request.CrossTag}
 	if !t.isAborted && commands.bytes <= t.maxBytes {
 		var ready bool
 		if req.Commands, ready = c.largeCommands.staging.join(c, t.hashKey, commands); !ready {
@@ -245,13 +231,11 @@ func exec(c *Conn, _ *command) verdict {
 		return misplaced
 	case commands.bytes > t.maxBytes:
 		return transactionTooLong
+	case cmd.isQueued:
+		c.enqueue(batchEntry{text: req.Commands, hashKey: t.hashKey, scripts: t.scripts, execCount: t.commandCount})
+		return proceed
 	}
 	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, t.hasWrite, t.hashKey, &req)
-	if req.CrossTag {
-		c.calls.markCrossTag(call, tags)
-	} else if t.hasWrite {
-		c.latestWrites.add(call.Hash, call.replyNumber)
-	}
 	if len(t.localCommands) == 0 && !t.hasFlush {
 		t.scripts.start(c, call, false)
 		return proceed
@@ -335,14 +319,13 @@ func watchKeys(c *Conn, cmd *command) verdict {
 		return redis.NoMemory
 	}
 	number := c.replies.add(pendingReply{missingParts: len(names), split: redis.All, parts: make([][]byte, len(names))})
+	c.order.Watching(number + 1)
 	for i, name := range names {
 		w := &watchedKey{name: append([]byte{}, name...), table: c.db.table}
 		c.watchedKeys = append(c.watchedKeys, w)
-		c.pendingWatches++
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.Watched), name)}
 		call := c.prepareCall(&c.db.scope, number, i, false, c.db.layout.HashKey(name), &req)
 		call.convertReply = func(_ *Call, text []byte) ([]byte, bool) {
-			c.pendingWatches--
 			if text[0] != '$' {
 				return text, true // and EXEC will find that the key has changed
 			}
@@ -356,7 +339,7 @@ func watchKeys(c *Conn, cmd *command) verdict {
 }
 
 func unwatch(c *Conn, _ *command) verdict {
-	if c.pendingWatches > 0 {
+	if c.order.IsWatching() {
 		return postpone
 	}
 	c.endTransaction() // within MULTI it is only queued

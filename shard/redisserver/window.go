@@ -1,6 +1,10 @@
 package redisserver
 
-import "time"
+import (
+	"time"
+
+	"pegasus/shard/internal/redis/order"
+)
 
 // window limits the requests of a connection that are in flight, so that a long pipeline waits in
 // the connection's input and not in the queues of the primaries. Commands differ in cost by a
@@ -10,7 +14,7 @@ type window struct {
 	inFlight       int
 	argBytes       int // argBytes is the total size of the arguments in flight.
 	meanReplyBytes int // meanReplyBytes is a moving average.
-	writesByBucket [hashBuckets]uint16
+	writesByBucket [order.Buckets]uint16
 
 	// busyPause is the latest pause after a refusal as busy, or 0 after a result.
 	busyPause    time.Duration

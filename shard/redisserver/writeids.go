@@ -108,7 +108,7 @@ func (l *callList) assignWriteID(call *Call, g proto.GPID, now int64) (ok bool) 
 // predecessor returns the connection's latest unfinished write before a call that belongs to the
 // same partition, by the call's routes. It returns nil in a cluster without write IDs.
 func (l *callList) predecessor(call *Call, partition int32) *Call {
-	if !l.usesWriteIDs || call.crossTag != nil {
+	if !l.conn.order.UsesWriteIDs || call.isCrossTag {
 		return nil
 	}
 	if first := l.unroutedWrite(); first != nil && first.table == call.table {
@@ -137,7 +137,7 @@ func (l *callList) unroutedWrite() *Call {
 // nil.
 func (c *Call) writtenPartition(table *routes.Table, m *route.Map) int32 {
 	switch {
-	case c == nil || !c.isWrite || c.table != table || c.crossTag != nil:
+	case c == nil || !c.isWrite || c.table != table || c.isCrossTag:
 		return -1
 	case c.fixedPartition >= 0:
 		return c.fixedPartition

@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/order"
 )
 
 // failoverHost is a cluster with write IDs whose partitions have real receipts. A primary executes
@@ -446,7 +447,7 @@ func TestFewReadsFollowAWriteThroughTheWritePath(t *testing.T) {
 			h.reply(len(h.executed))
 		}
 		writes := slices.DeleteFunc(h.sent, func(a attempt) bool { return !a.call.isWrite })
-		if len(input) > 0 || len(writes) != 1+readsPerWrite {
+		if len(input) > 0 || len(writes) != 1+order.ReadsPerWrite {
 			t.Errorf("%s: %d requests in the write path, %d bytes are left", read, len(writes), len(input))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"pegasus/consensus/txn"
 	"pegasus/engine/watch"
 	"pegasus/netcore/plantedbug"
+	"pegasus/shard/internal/redis/order"
 	"pegasus/shard/redisserver"
 )
 
@@ -47,12 +48,11 @@ var plantedBugs = []plantedBug{
 	bug(redisserver.EmptyWithoutRead, 3026, `Queue.*operations \[deny\]`),
 	bug(redisserver.TrustRoutes, 258, `Walker.*operations \[split\]`),
 	bug(redisserver.KeepCursor, 905, `Walker.*faults \[\]; `+newLayouts),
-	bug(redisserver.CrossWithoutWaiting, 249, spread+`.*operations \[(deny|throttle)\]`),
-	bug(redisserver.SignalWithoutWaiting, 4, spread),
-	bug(redisserver.OvertakeCrossing, 4, spread),
+	bug(order.CrossWithoutWaiting, 249, spread+`.*operations \[(deny|throttle)\]`),
+	bug(order.SignalWithoutWaiting, 4, spread),
+	bug(order.OvertakeCrossing, 4, spread),
 	bug(redisserver.SpreadAllAtOnce, 482, newLayouts),
 	bug(redisserver.ResendToSelectedTable, 5, `logins true.*`+spread),
-	bug(redisserver.SkipEndOfSplitCall, 1005, `faults \[\]; `+newLayouts),
 	bug(watch.CompareContents, 5, ``),
 	bug(txn.IgnoreBrokenWatch, 5, spread),
 	bug(txn.KeepPausedEvaluation, 1601, `MaxMemory.*`+spread),
