@@ -47,12 +47,14 @@ var plantedBugs = []plantedBug{
 	bug(redisserver.DropInputAtHalfClose, 3, `limits \[\].*faults \[\]`),
 	bug(redisserver.EmptyWithoutRead, 3026, `Queue.*operations \[deny\]`),
 	bug(redisserver.TrustRoutes, 258, `Walker.*operations \[split\]`),
-	bug(redisserver.KeepCursor, 905, `Walker.*faults \[\]; `+newLayouts),
+	bug(redisserver.KeepCursor, 2375, `Walker.*faults \[\]; `+newLayouts),
 	bug(order.CrossWithoutWaiting, 249, spread+`.*operations \[(deny|throttle)\]`),
 	bug(order.SignalWithoutWaiting, 4, spread),
 	bug(order.OvertakeCrossing, 4, spread),
+	bug(order.OvertakeScript, 4, spread),
+	bug(order.ScriptWithoutWaiting, 4, spread),
 	bug(redisserver.SpreadAllAtOnce, 482, newLayouts),
-	bug(redisserver.ResendToSelectedTable, 5, `logins true.*`+spread),
+	bug(redisserver.ResendToSelectedTable, 20, `logins true.*`+spread),
 	bug(watch.CompareContents, 5, ``),
 	bug(txn.IgnoreBrokenWatch, 5, spread),
 	bug(txn.KeepPausedEvaluation, 1601, `MaxMemory.*`+spread),
@@ -83,7 +85,12 @@ func TestPlantedBugs(t *testing.T) {
 			}
 		})
 	}
-	for _, b := range redisserver.Bugs {
+	expectPlanted(t, planted, redisserver.Bugs)
+	expectPlanted(t, planted, order.Bugs)
+}
+
+func expectPlanted[B ~string](t *testing.T, planted map[string]bool, bugs []B) {
+	for _, b := range bugs {
 		if !planted[string(b)] {
 			t.Errorf("%s is not planted", b)
 		}

@@ -27,8 +27,13 @@ const (
 	maxPadding           = 3000
 )
 
-// appendScript returns a result for each step.
-const appendScript = "local r = {} for i, k in ipairs(KEYS) do r[2*i-1] = redis.call('get', k) r[2*i] = redis.call('append', k, ARGV[i]) end return r"
+// The scripts take their keys from ARGV, so they need not declare them, and return a result for
+// each step. A layout that refuses a key does so before the first write.
+const (
+	readScript   = "local r = {} for i, k in ipairs(ARGV) do r[i] = redis.call('get', k) end return r"
+	appendScript = "for i = 1, #ARGV, 2 do redis.call('exists', ARGV[i]) end local r = {} " +
+		"for i = 1, #ARGV, 2 do r[i] = redis.call('get', ARGV[i]) r[i+1] = redis.call('append', ARGV[i], ARGV[i+1]) end return r"
+)
 
 // command is a command with its steps.
 type command struct {
@@ -72,8 +77,9 @@ type pipeliner struct {
 	*client
 	registers    []string
 	kinds        []func(*pipeliner) command
-	ballastShare int // of its transactions, in tenths
-	target       int // the table of the command that is being drawn
+	ballastShare int  // of its transactions, in tenths
+	target       int  // the table of the command that is being drawn
+	declaresKeys bool // Its scripts declare all their keys.
 }
 
 var commandKinds = []func(*pipeliner) command{
@@ -137,6 +143,7 @@ func (p *pipeliner) run() {
 func (p *pipeliner) pipeline() {
 	var requests []*request
 	p.target = p.table
+	hasManyScripts := p.rand.oneIn(6)
 	for range 1 + p.rand.IntN(pick(p.rand, 2, 8, 8, 16)) {
 		switch n := p.rand.IntN(20); {
 		case n < 2:
@@ -144,6 +151,8 @@ func (p *pipeliner) pipeline() {
 			requests = append(requests, &request{selects: p.target})
 		case n < 5:
 			requests = append(requests, p.transaction())
+		case n < 13 && hasManyScripts:
+			requests = append(requests, p.newRequest(false, p.script()))
 		default:
 			requests = append(requests, p.newRequest(false, p.command()))
 		}
@@ -154,6 +163,9 @@ func (p *pipeliner) pipeline() {
 func (p *pipeliner) command() command { return pick(p.rand, p.kinds...)(p) }
 
 func (p *pipeliner) transaction() *request {
+	// A script that its layout refuses would fail alone, and the others would commit.
+	p.declaresKeys = len(p.operations) > 0 || !p.tables[nativeTable].joinsTags(0, forever) || !p.tables[changingTable].joinsTags(0, forever)
+	defer func() { p.declaresKeys = false }()
 	var commands []command
 	switch n := p.rand.IntN(10); {
 	case n < 2:
@@ -211,6 +223,9 @@ func (p *pipeliner) mget() command {
 	for _, s := range c.steps {
 		c.words = append(c.words, s.key)
 	}
+	if p.rand.oneIn(4) {
+		c.words = p.eval("eval_ro", readScript, c.words[1:], c.words[1:])
+	}
 	return c
 }
 
@@ -248,12 +263,22 @@ func (p *pipeliner) overwrite(name string, keys int) command {
 
 func (p *pipeliner) script() command {
 	keys := p.sequences(stringNames, 1+p.rand.IntN(3))
-	c := command{words: append([]string{"eval", appendScript, strconv.Itoa(len(keys))}, keys...)}
+	var c command
 	for _, key := range keys {
 		s := p.appendStep(appendString, key)
-		c.words, c.steps = append(c.words, s.element), append(c.steps, &step{action: readString, key: key}, s)
+		c.words, c.steps = append(c.words, key, s.element), append(c.steps, &step{action: readString, key: key}, s)
 	}
+	c.words = p.eval("eval", appendScript, keys, c.words)
 	return c
+}
+
+// eval returns the call of a script, which may declare only its first key.
+func (p *pipeliner) eval(name, script string, keys, args []string) []string {
+	if !p.declaresKeys && len(keys) > 1 && p.rand.oneIn(2) {
+		keys = keys[:1]
+		p.Counts["scripts with undeclared keys"]++
+	}
+	return slices.Concat([]string{name, script, strconv.Itoa(len(keys))}, keys, args)
 }
 
 // watchedTransaction makes the read after a WATCH a part of the transaction.

@@ -2,6 +2,7 @@ package serversim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"pegasus/netcore/resp"
@@ -9,6 +10,7 @@ import (
 
 const (
 	jobsKey, urgentKey, doneKey = "jobs", "{jobs}urgent", "done"
+	remoteKey                   = "remote" // has another hash tag
 	blockTime                   = 300 * time.Millisecond
 )
 
@@ -17,8 +19,8 @@ type queue struct {
 	*world
 	table int
 	jobs  map[string]*job
-	// emptyPops are the commands that have answered nil.
-	emptyPops []pop
+	// pops are the commands that have succeeded.
+	pops []pop
 	// lostPops counts the BLPOPs with an unknown outcome, each of which may have taken a job.
 	lostPops int
 }
@@ -36,6 +38,8 @@ type job struct {
 type pop struct {
 	words       []string
 	call, reply moment
+	// emptyKeys are its keys before the one whose job it has taken, or all if it has answered nil.
+	emptyKeys []string
 }
 
 func startQueue(w *world) {
@@ -52,7 +56,7 @@ func (q *queue) produce(r random) {
 	c, think := q.newClient("producer", r, writer), pick(r, q.think, 8*q.think)
 	defer c.hangUp()
 	for q.goesOn(r.between(0, think), draining) {
-		name, j := q.unique(), &job{key: pick(r, jobsKey, jobsKey, urgentKey)}
+		name, j := q.unique(), &job{key: pick(r, jobsKey, jobsKey, urgentKey, remoteKey)}
 		q.jobs[name] = j
 		_, j.pushed = c.do(q.table, "rpush", j.key, name)
 		j.acked = q.moment()
@@ -65,16 +69,17 @@ func (q *queue) consume(r random) {
 	defer c.hangUp()
 	for q.goesOn(r.between(0, 3*q.think), draining) {
 		p := pop{call: q.moment(), words: pick(r,
-			[]string{"blpop", jobsKey, seconds}, []string{"blpop", urgentKey, jobsKey, seconds}, []string{"blmove", jobsKey, doneKey, "left", "right", seconds})}
+			[]string{"blpop", jobsKey, seconds}, []string{"blpop", urgentKey, jobsKey, seconds},
+			[]string{"blpop", remoteKey, urgentKey, jobsKey, seconds}, []string{"blmove", jobsKey, doneKey, "left", "right", seconds})}
 		moves := p.words[0] == "blmove"
 		answer, result := c.do(q.table, p.words...)
-		p.reply = q.moment()
+		p.reply, p.emptyKeys = q.moment(), p.words[1:len(p.words)-1]
 		switch {
 		case result == unknown && !moves:
 			q.lostPops++
 		case result != succeeded:
 		case answer.IsNull():
-			q.emptyPops = append(q.emptyPops, p)
+			q.pops = append(q.pops, p)
 			q.Counts["empty pops"]++
 		case moves:
 			j := q.job(answer)
@@ -82,6 +87,8 @@ func (q *queue) consume(r random) {
 		default:
 			j := q.job(answer.At(1))
 			j.taken, j.takenAfter = j.taken+1, p.call.tick
+			p.emptyKeys = p.emptyKeys[:max(slices.Index(p.emptyKeys, j.key), 0)]
+			q.pops = append(q.pops, p)
 			q.Counts["popped jobs"]++
 		}
 	}
@@ -99,7 +106,7 @@ func (q *queue) job(name resp.Reply) *job {
 func (q *queue) audit() {
 	c := q.newClient("auditor", q.newRandom(), writer)
 	defer c.hangUp()
-	for _, key := range []string{jobsKey, urgentKey, doneKey} {
+	for _, key := range []string{jobsKey, urgentKey, remoteKey, doneKey} {
 		for _, name := range c.insist(q.table, "lrange", key, "0", "-1").Items {
 			j := q.job(name)
 			j.taken++
@@ -118,9 +125,9 @@ func (q *queue) audit() {
 		case j.taken == 0 && j.pushed == succeeded:
 			lost++
 		}
-		for _, p := range q.emptyPops {
-			if j.key == jobsKey && j.pushed == succeeded && j.acked.tick < p.call.tick && j.takenAfter > p.reply.tick {
-				q.fail("serial", "%v from %v to %v answers nil, although the list has the job %s", p.words, p.call.at, p.reply.at, name)
+		for _, p := range q.pops {
+			if slices.Contains(p.emptyKeys, j.key) && j.pushed == succeeded && j.acked.tick < p.call.tick && j.takenAfter > p.reply.tick {
+				q.fail("serial", "%v from %v to %v passes over %s, which has the job %s", p.words, p.call.at, p.reply.at, j.key, name)
 			}
 		}
 	}

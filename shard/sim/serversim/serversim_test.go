@@ -61,7 +61,7 @@ func TestFixedSeeds(t *testing.T) {
 	for _, name := range []string{
 		"broken watches", "intact watches", "collections", "empty pops", "popped jobs", "executed writes without a reply", "flushes", "scans",
 		"half-closes", "timeouts", "vanished clients", "invalidations", "messages", "pmessages", "reads of ended leases", "transfers",
-		"amplifying transactions", "hoards", "deletes on full disks",
+		"amplifying transactions", "hoards", "deletes on full disks", "scripts with undeclared keys", "atomic walks",
 	} {
 		if c.counts[name] == 0 {
 			t.Errorf("the runs have no %s", name)

@@ -2,6 +2,7 @@ package serversim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"pegasus/netcore/resp"
@@ -49,6 +50,25 @@ func (k *walker) repeat(writes bool, words ...string) (resp.Reply, bool) {
 	return resp.Reply{}, false
 }
 
+// read is repeat for a command on the whole table. It may try a script or transaction first.
+func (k *walker) read(words ...string) (resp.Reply, bool) {
+	began := k.now()
+	if k.rand.oneIn(2) && k.use(walkedTable) {
+		commands := pick(k.rand,
+			[][]string{{"multi"}, words, {"exec"}}, [][]string{append([]string{"eval", "return {redis.call(unpack(ARGV))}", "0"}, words...)})
+		replies := k.exchange(commands, 0, false)
+		mayRefuse := !k.tables[walkedTable].joinsTags(began, k.now())
+		failed := slices.ContainsFunc(replies, func(r reply) bool {
+			return r.IsError() && mayRefuse || k.judge(r.Reply, words, walkedTable, began) != succeeded
+		})
+		if len(replies) == len(commands) && !failed {
+			k.Counts["atomic walks"]++
+			return replies[len(replies)-1].At(0), true
+		}
+	}
+	return k.repeat(false, words...)
+}
+
 func (k *walker) expect(command string, ok bool, got, want int) bool {
 	if ok && got != want {
 		k.fail("walk", "%s finds %d keys at %v, want %d", command, got, k.now(), want)
@@ -66,17 +86,17 @@ func (k *walker) fill() bool {
 }
 
 func (k *walker) count() bool {
-	r, ok := k.repeat(false, "dbsize")
+	r, ok := k.read("dbsize")
 	return k.expect("DBSIZE", ok, int(r.Int()), len(k.keys))
 }
 
 func (k *walker) list() bool {
-	r, ok := k.repeat(false, "keys", "*")
+	r, ok := k.read("keys", "*")
 	return k.expect("KEYS", ok, len(r.Items), len(k.keys)) && k.expect("KEYS without repeats", ok, len(addNames(map[string]bool{}, r)), len(k.keys))
 }
 
 func (k *walker) random() bool {
-	r, ok := k.repeat(false, "randomkey")
+	r, ok := k.read("randomkey")
 	if ok && r.IsNull() {
 		k.fail("walk", "RANDOMKEY finds no key at %v", k.now())
 	}
