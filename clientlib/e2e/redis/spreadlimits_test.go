@@ -7,6 +7,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/netcore/proto"
 )
 
 // requireRefusal sends commands, of which one must get an error with the remedy and the last an
@@ -19,55 +20,55 @@ func requireRefusal(t *testing.T, conn fixture.Redis, text string, lines ...stri
 	}
 }
 
-func (c *spreadCluster) refusalsHaveNoEffect(t *testing.T) {
-	conn, subscriber := c.dial(t, 0), c.dial(t, 1)
-	subscriber.Must("subscribe", "news")
-	pipeline(conn, "rpush list 2 1", "zadd zset 1 m", "xadd stream 1-1 f v", "xgroup create stream g 0", "xgroup create second g 0 mkstream")
-	conn.Must("function", "load", "replace", `#!lua name=l
-		redis.register_function('stray', function(keys) redis.call('set', keys[1], 1) return redis.call('get', 'other') end)`)
-	before := conn.Contents(c.table, true, false)
-
-	// script has an effect before each command.
+// runsWhatSingleRuns compares commands that use keys which they do not declare, or that block on
+// several hash tags, with the single layout. Each runs alone, and then all as one pipeline.
+func (c *spreadCluster) runsWhatSingleRuns(t *testing.T) {
+	single := c.create(t, clientlib.TableSpec{
+		Name: "reference", Partitions: 1, Replicas: 1, Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle},
+	})
+	ours, theirs := c.dial(t, 0), single.dial(t, 0)
+	// script has an effect before each command, which must happen once.
 	script := func(command, keys string) string {
-		return fmt.Sprintf(`eval "redis.call('set', 'a', 1) redis.call('publish', 'news', 'x') redis.pcall(unpack(ARGV))" %s %s`, keys, command)
+		return fmt.Sprintf(`eval "redis.call('incr', 'a') return redis.pcall(unpack(ARGV))" %s %s`, keys, command)
 	}
-	for text, cases := range map[string][]string{
-		"must declare": {
-			script("get other", "1 a"), script("set other 1", "2 a b"), script("mget a other", "2 a b"), script("get other", "0"),
-			script("georadius zset 0 0 1 km store other", "2 a zset"), "fcall stray 1 a", "fcall stray 2 a b",
-			"multi;set b 1;" + script("get other", "1 a") + ";exec", "multi;" + script("ping", "0") + ";set b 1;exec",
-		},
-		"several hash tags": {
-			"blpop list other 0", "brpop other list 0", "blmpop 0 2 list other left", "bzpopmin zset other 0", "bzpopmax other zset 0",
-			"bzmpop 0 2 zset other min", "xread block 0 streams stream second 0 0", "xreadgroup group g c block 0 streams stream second > >",
-		},
-		"in a transaction or script": {
-			"multi;set a 1;dbsize;exec", "multi;set a 1;keys *;exec", "multi;scan 0;set a 1;exec", "multi;randomkey;exec",
-			"multi;set a 1;flushdb;exec",
-			script("keys *", "1 a"), script("scan 0", "2 a b"), script("dbsize", "0"), script("randomkey", "2 a b"),
-		},
-		"BY or GET pattern": {"sort list by w* store a", "sort list get {other}* store a", "sort_ro list by {other}*"},
-	} {
-		for _, lines := range cases {
-			requireRefusal(t, conn, text, strings.Split(lines, ";")...)
+	cases := []string{
+		"rpush list 2 1 3 4 5;zadd zset 1 m 2 n;xadd stream 1-1 f v;xgroup create stream g 0;xgroup create second g 0 mkstream",
+		"mset w1 9 w2 8 {other}1 x other 7",
+		script("get other", "1 a"), script("incr other", "2 a b"), script("mget a other", "2 a b"), script("get other", "0"),
+		script("georadius zset 0 0 1 km store found", "2 a zset"), "fcall stray 1 a", "fcall stray 2 a b",
+		"multi;set b 1;" + script("get other", "1 a") + ";exec", "multi;" + script("ping", "0") + ";set b 1;exec",
+		script("incr other", "1 a") + ";get other;" + script("incr other", "1 a") + `;eval_ro "return redis.call('get', 'other')" 1 b;del other`,
+		"sort list by w* store sorted;lrange sorted 0 -1", "sort list get {other}* store sorted;lrange sorted 0 -1", "sort_ro list by w*",
+		"blpop none list 0", "brpop none list 0", "blmpop 0 2 none list left", "bzpopmin none zset 0", "bzmpop 0 2 zset none min",
+		"xread block 0 streams stream second 0 0", "xreadgroup group g c block 0 streams stream second > >",
+		"multi;set c 1;dbsize;exec", "multi;set d 1;keys d*;exec", script("keys w1*", "1 a"), script("dbsize", "0"),
+		"mget a b other", "multi;set a 1;flushdb;set b 1;randomkey;exec;dbsize", "del b",
+	}
+	for _, conn := range []fixture.Redis{ours, theirs} {
+		conn.Must("function", "load", "replace", `#!lua name=l
+			redis.register_function('stray', function(keys) redis.call('incr', keys[1]) return redis.call('get', 'other') end)`)
+	}
+	for _, text := range append(cases, strings.Join(cases, ";")) {
+		lines := strings.Split(text, ";")
+		got, want := pipeline(ours, lines...), pipeline(theirs, lines...)
+		for i, line := range lines {
+			if got[i] != want[i] || got[i][0] == '-' {
+				t.Errorf("%s: got %q, the single layout has %q", line, got[i], want[i])
+			}
 		}
 	}
+}
+
+func (c *spreadCluster) emptyKeyHoldsOnlyAString(t *testing.T) {
+	conn := c.dial(t, 0)
+	pipeline(conn, "rpush list 2 1", "zadd zset 1 m")
+	before := conn.Contents(c.table, true, false)
 	for _, line := range []string{`rpush "" x`, `rename list ""`, `copy zset ""`, `lmove list "" left left`, `zunionstore "" 1 zset`, `sort list store ""`} {
 		conn.Expect([2]string{line, "^-ERR the empty key holds a string only"})
 	}
 	if after := conn.Contents(c.table, true, false); fmt.Sprint(after) != fmt.Sprint(before) {
 		t.Errorf("the refused commands have changed %q to %q", before, after)
 	}
-	conn.Must("publish", "news", "last")
-	requireFlat(t, subscriber.Reply(), "message news last")
-
-	// These are within the rules.
-	requireFlat(t, conn.Do(script("get {a}other", "1 a")), "null")
-	requireFlat(t, conn.Do(script("get {a}other", "0")), "null")
-	requireFlat(t, transact(conn, "set b 1", script("get {b}other", "1 a")), "OK null")
-	requireFlat(t, transact(conn, "blpop other list 0", "bzpopmin other zset 0"), "list 2 zset m 1")
-	requireFlat(t, conn.Do("xread streams stream second 0 0"), "stream 1-1 f v")
-	requireFlat(t, transact(conn, "set {list}1 w", "sort list get {list}*"), "OK w")
 	requireFlat(t, transact(conn, `mset "" x b y`, `rename "" c`, `copy b ""`, `mget "" c`), "OK OK 1 y x")
 }
 

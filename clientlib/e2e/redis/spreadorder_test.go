@@ -77,8 +77,8 @@ func (c *spreadCluster) queuedWritesHaveTheirOwnReplies(t *testing.T) {
 			add("zadd board x m", "ERR value is not a valid float")
 		case i%17 == 0:
 			add(`eval "redis.call('incr', KEYS[1]) error('stop')" 1 failures`, "ERR user_script:1: stop")
-		case i%97 == 0: // these abort a transaction
-			add(`eval "redis.call('incr', KEYS[1]) redis.call('set', 'list0', 1)" 1 counter`, "ERR the script must declare")
+		case i%97 == 0: // the push aborts a transaction
+			add(`eval "return redis.call('get', 'counter')" 1 other`, i+1)
 			add(`rpush "" x`, "ERR the empty key")
 		case i%101 == 0:
 			add("get counter", i+1)
