@@ -134,7 +134,7 @@ func TestEveryCommandActsAlikeAloneInATransactionAndInAScript(t *testing.T) {
 					t.Errorf("a script must refuse it: %q, data %q", got, data)
 				}
 			case spread:
-				if !strings.Contains(got[0], "only in a table created with redis.layout=single") {
+				if !strings.Contains(got[0], "only in a table created with redis.layout=spread or redis.layout=single") {
 					t.Errorf("a script must refuse it for the layout: %q", got)
 				}
 			case !sameReply(cmd, got[0], strings.ReplaceAll(alone, "*-1\r\n", "$-1\r\n")) || data != after: // Lua has one null
