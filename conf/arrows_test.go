@@ -111,8 +111,8 @@ var arrows = map[string][]string{
 	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	"shard/internal/redis/crosstag": {
-		"shard/internal/limits/fairshare", "consensus/txn", "engine", "engine/keycache", "engine/redis", "engine/redis/keystore", "engine/rrdb", "netcore/proto", "netcore/resp",
-		"netcore/timelimit", "netcore/txnwire",
+		"shard/internal/limits/fairshare", "consensus/txn", "engine", "engine/keycache", "engine/redis", "engine/redis/keystore", "engine/rrdb", "netcore/clusterversion", "netcore/proto", "netcore/resp",
+		"netcore/timelimit",
 	},
 	"shard/internal/request/transactions": {
 		"shard/internal/limits/fairshare", "shard/internal/redis/crosstag",

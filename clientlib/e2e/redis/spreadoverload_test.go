@@ -94,7 +94,7 @@ func (c *spreadCluster) slowRequestsHaveNoEffect(t *testing.T) {
 	for _, loop := range []string{"while true do end", "for i = 1, 1e9 do redis.call('get', '{b}' .. i) end"} {
 		conn.Expect([2]string{`eval "` + write + loop + `" 2 a b`, "^-.*more than 3 seconds.*no effect"})
 	}
-	// Each of its two million lookups is a round trip.
+	// It looks up two million keys.
 	conn.Do("rpush list" + numbered("#", 20_000))
 	requireRefusal(t, conn, "read from other partitions for more than 3 seconds",
 		"multi", "set a 1", "sort list"+numbered("get {list}#:*", 100), "exec")

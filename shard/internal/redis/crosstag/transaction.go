@@ -20,9 +20,10 @@ const (
 	// that it cannot starve, or instead of more than maxFurtherLocks.
 	maxLockingAttempts = 6
 	maxFurtherLocks    = redis.MaxCrossTagTags
-	// slowRequestRounds is the number of round trips from which a slow request, and not a busy
-	// server, is taken for the cause of a long evaluation.
+	// From so many round trips or misses on, a slow request, and not a busy server, is taken for the
+	// cause of a long evaluation.
 	slowRequestRounds = 64
+	slowRequestMisses = 100_000
 )
 
 const (
@@ -179,12 +180,16 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func(added ...txn.Part)) {
 		return
 	}
 	finishRound := func() {
-		if a.work != nil {
-			done(t.requestReads(a, parts)...)
-			return
+		var added []txn.Part
+		switch {
+		case a.work == nil:
+			t.finishEvaluation(a, parts)
+		case t.isTooSlow(a): // the deadline may have passed too, which would be taken for overload
+			t.replyWithoutEffect(errorReply(tooSlowError))
+		default:
+			added = t.requestReads(a, parts)
 		}
-		t.finishEvaluation(a, parts)
-		done()
+		done(added...)
 	}
 	if a.work == nil {
 		a.begin(t.Host.FreshEnv(), a.participantMillis, a.tracksExpiry)
@@ -264,12 +269,17 @@ func (t *Transaction) earlyReply(a *attempt) []byte {
 		w.NullArray()
 	case a.fetchedBytes > redis.MaxCrossTagReadBytes:
 		w.Error(tooLargeError)
-	case a.rounds > slowRequestRounds && time.Duration(t.Host.Now()-a.beganAt) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script):
+	case t.isTooSlow(a):
 		w.Error(tooSlowError)
 	case !t.Host.Reserve(t.Bytes() + 2*a.fetchedBytes):
 		w.Error(redis.NoMemory)
 	}
 	return w.B
+}
+
+func (t *Transaction) isTooSlow(a *attempt) bool {
+	readsMuch := a.rounds > slowRequestRounds || a.misses > slowRequestMisses
+	return readsMuch && time.Duration(t.Host.Now()-a.beganAt) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script)
 }
 
 // replyWithoutEffect gives the transaction a reply and no effect.
