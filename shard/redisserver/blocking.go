@@ -3,6 +3,7 @@ package redisserver
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"time"
 
 	"pegasus/engine/redis"
@@ -15,17 +16,18 @@ type blockingSpec struct {
 	keys    [][]byte
 	// queueName groups the commands that compete for the same elements. It is "" for XREAD.
 	queueName string
-	// firstAttempt, unless nil, is a command that tries all keys. It is cleared by its result.
+	// firstAttempt is is unused; blockedCommand.adaptToLayout still names it.
 	firstAttempt [][]byte
-	// attemptFor returns the command that tries one key, or all keys if attemptCoversAllKeys.
-	attemptFor           func(key []byte) [][]byte
+	// attemptFor returns the command that tries some keys in order. It gets all keys if
+	// attemptCoversAllKeys.
+	attemptFor           func(keys []keyWait) [][]byte
 	attemptCoversAllKeys bool
-	// convertResult converts the reply to an attempt, or returns nil if it found nothing. key is
-	// nil for firstAttempt. With again, all keys are tried again at once.
-	convertResult func(key, text []byte, waited bool) (reply []byte, again bool)
+	// convertResult converts the reply to an attempt, or returns nil if it found nothing. With
+	// again, the keys are tried again at once.
+	convertResult func(text []byte, waited bool) (reply []byte, again bool)
 }
 
-// The queues of blocking pops.
+// The queues of blocking pops are named as TYPE names their keys.
 const (
 	listQueue      = "list"
 	sortedSetQueue = "zset"
@@ -35,16 +37,8 @@ const (
 func blockPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		b, all := newBlockingSpec(cmd, queue)
-		if b.keys = all[2:]; (!cmd.placement.Spread || c.db.layout.Spread) && len(b.keys) > 1 {
-			b.firstAttempt = all
-		}
-		b.attemptFor = func(key []byte) [][]byte { return [][]byte{all[1], key} }
-		b.convertResult = func(key, text []byte, wasWaiting bool) ([]byte, bool) {
-			if foundNothing(text, wasWaiting) {
-				return nil, false
-			}
-			return redis.WithKey(key, text), false
-		}
+		b.keys, b.convertResult = all[2:], replyIfFound
+		b.attemptFor = func(keys []keyWait) [][]byte { return insertKeys(all[:2], keys, nil) }
 		return c.block(b)
 	}
 }
@@ -52,7 +46,7 @@ func blockPop(queue string) func(*Conn, *command) verdict {
 func blockMove(c *Conn, cmd *command) verdict {
 	b, move := newBlockingSpec(cmd, listQueue)
 	b.keys = move[1:2]
-	b.attemptFor = func([]byte) [][]byte { return move }
+	b.attemptFor = func([]keyWait) [][]byte { return move }
 	b.convertResult = replyUnlessEmpty // WRONGTYPE may concern the destination
 	return c.block(b)
 }
@@ -61,16 +55,21 @@ func blockMultiPop(queue string) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict {
 		b, all := newBlockingSpec(cmd, queue)
 		options := all[2+cmd.placement.Keys:]
-		b.keys, b.firstAttempt = all[2:2+cmd.placement.Keys], all
-		b.attemptFor = func(key []byte) [][]byte { return append([][]byte{all[0], []byte("1"), key}, options...) }
-		b.convertResult = func(_, text []byte, wasWaiting bool) ([]byte, bool) {
-			if foundNothing(text, wasWaiting) {
-				return nil, false
-			}
-			return text, false
+		b.keys, b.convertResult = all[2:2+cmd.placement.Keys], replyIfFound
+		b.attemptFor = func(keys []keyWait) [][]byte {
+			return insertKeys([][]byte{all[0], []byte(strconv.Itoa(len(keys)))}, keys, options)
 		}
 		return c.block(b)
 	}
+}
+
+// insertKeys returns a command that has the names of keys between two lists of words.
+func insertKeys(before [][]byte, keys []keyWait, after [][]byte) [][]byte {
+	words := append(make([][]byte, 0, len(before)+len(keys)+len(after)), before...)
+	for i := range keys {
+		words = append(words, keys[i].key)
+	}
+	return append(words, after...)
 }
 
 // newBlockingSpec begins the description of a blocking pop or move. It also returns a copy of the
@@ -81,13 +80,16 @@ func newBlockingSpec(cmd *command, queue string) (b blockingSpec, attempt [][]by
 	return blockingSpec{timeout: timeout, queueName: queue}, attempt
 }
 
-// foundNothing reports whether a pop has to go on waiting. A key that gets another type while the
-// command waits counts as empty.
-func foundNothing(text []byte, wasWaiting bool) bool {
-	return redis.Empty(text) || wasWaiting && bytes.HasPrefix(text, []byte("-WRONGTYPE"))
+// replyIfFound is replyUnlessEmpty, but a key that gets another type while the command waits counts
+// as empty.
+func replyIfFound(text []byte, wasWaiting bool) (reply []byte, again bool) {
+	if wasWaiting && bytes.HasPrefix(text, []byte("-WRONGTYPE")) {
+		return nil, false
+	}
+	return replyUnlessEmpty(text, wasWaiting)
 }
 
-func replyUnlessEmpty(_, text []byte, _ bool) (reply []byte, again bool) {
+func replyUnlessEmpty(text []byte, _ bool) (reply []byte, again bool) {
 	if redis.Empty(text) {
 		return nil, false
 	}

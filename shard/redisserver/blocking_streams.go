@@ -17,24 +17,26 @@ func readStreams(c *Conn, cmd *command) verdict {
 	b := blockingSpec{
 		timeout: time.Duration(min(millis, math.MaxInt64/2/int64(time.Millisecond))) * time.Millisecond,
 		keys:    keys, attemptCoversAllKeys: true,
-		// The IDs "$" and "+" are resolved once, so that no entry between two attempts is missed.
-		firstAttempt: redis.StreamPin(words),
-		attemptFor:   func([]byte) [][]byte { return words },
 	}
-	if isGroupRead {
-		b.queueName = "group " + string(redis.StreamGroup(words))
+	// The IDs "$" and "+" are resolved once, so that no entry between two attempts is missed.
+	pin := redis.StreamPin(words)
+	b.attemptFor = func([]keyWait) [][]byte {
+		if pin != nil {
+			return pin
+		}
+		return words
 	}
-	b.convertResult = func(key, text []byte, wasWaiting bool) ([]byte, bool) {
-		if key != nil && !isGroupRead && foundNothing(text, wasWaiting) {
-			return nil, false // unlike XREADGROUP, XREAD outlasts a change of the key's type
+	b.convertResult = func(text []byte, wasWaiting bool) ([]byte, bool) {
+		if pin == nil { // unlike XREADGROUP, XREAD outlasts a change of the key's type
+			return replyIfFound(text, wasWaiting && !isGroupRead)
 		}
-		if key != nil {
-			return replyUnlessEmpty(key, text, wasWaiting)
-		}
-		if words = redis.StreamPinned(words, text); words == nil {
+		if words, pin = redis.StreamPinned(words, text), nil; words == nil {
 			return text, false
 		}
 		return nil, true
+	}
+	if isGroupRead {
+		b.queueName = "group " + string(redis.StreamGroup(words))
 	}
 	return c.block(b)
 }

@@ -34,6 +34,8 @@ type world struct {
 	old    bool // it is of a release without REDIS_WAIT
 	mute   bool // it executes requests but does not reply
 	writes int  // REDIS_WRITE requests so far
+
+	beforeAttempt func(*proto.RedisRequest) // unless nil, runs before each evaluation
 }
 
 type sentCall struct {
@@ -179,6 +181,9 @@ func (w *world) serve(c sentCall) {
 	case c.Code == proto.CodeRedisWait && proto.UnmarshalArgs(c.Args, &wait) == nil:
 		w.queues.Wait(&wait, c, now)
 	case req.DecodeArgs(c.Args) == nil:
+		if w.beforeAttempt != nil {
+			w.beforeAttempt(&req)
+		}
 		if c.Code == proto.CodeRedisWrite {
 			w.writes++
 		}
@@ -244,7 +249,8 @@ func TestBlockedCommandsAreWokenByTheWrite(t *testing.T) {
 		{"blmove {t}a {t}b left right 0", "rpush {t}c x;rename {t}c {t}a", "$1 x"},
 		{"brpoplpush {t}a {t}b 0", "rpush {t}a x", "$1 x"},
 		{"brpoplpush {t}a {t}b 0", "set {t}b s;rpush {t}a x", "-WRONGTYPE Operation against a key holding the wrong kind of value"},
-		{"blmpop 0 2 {t}a {t}b left count 2", "set {t}a s;rpush {t}b x y z", "*2 $4 {t}b *2 $1 x $1 y"},
+		{"blmpop 0 2 {t}a {t}b left count 2", "set {t}b s;del {t}b;rpush {t}b x y z", "*2 $4 {t}b *2 $1 x $1 y"},
+		{"blmpop 0 2 {t}a {t}b left", "set {t}a s;rpush {t}b x", "-WRONGTYPE Operation against a key holding the wrong kind of value"},
 		{"bzpopmin z 0", "zadd z 2 n 1 m", "*3 $1 z $1 m $1 1"},
 		{"bzpopmax z 0", "rpush z x;del z;zadd z 2 n 1 m", "*3 $1 z $1 n $1 2"},
 		{"bzmpop 0 1 z min", "zadd z 1 m", "*2 $1 z *1 *2 $1 m $1 1"},

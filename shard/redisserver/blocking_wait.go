@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"pegasus/clientlib/route"
@@ -42,6 +43,7 @@ type blockedCommand struct {
 	memory    membudget.Account
 	sendReply func(text []byte)
 	layout    keystore.Layout // The hash keys in keyWaits are valid for it.
+	hasOneTag bool            // Those hash keys are all equal.
 	// waiterID identifies the command in the queues of the primaries. It is random and never 0.
 	waiterID  int64
 	startedAt int64
@@ -53,12 +55,14 @@ type blockedCommand struct {
 	unblockWithError  bool // CLIENT UNBLOCK has asked for an error.
 	// keyWaits has an entry for each distinct key, in the order of the command.
 	keyWaits []keyWait
-	// attempt is the latest attempt, for keyWaits[attemptKeyIndex]. attemptSentAt is when it was
-	// last sent, not counting the repeats while it is in doubt.
+	// attempt is the latest attempt, which follows plan. attemptSentAt is when it was last sent,
+	// not counting the repeats while it is in doubt.
 	attempt           blockingRequest
-	attemptKeyIndex   int
+	plan              attemptPlan
 	attemptSentAt     int64
 	attemptIsCrossTag bool
+	popLimit          int           // The number of leading keys that a probe has chosen for a pop, or 0.
+	yieldPause        time.Duration // The latest pause for the waiters of an earlier key, or 0.
 	// reply is nil until the command has its result. advance then sends it and ends the command.
 	reply []byte
 
@@ -75,6 +79,7 @@ type keyWait struct {
 	blockingRequest
 	key, hashKey []byte
 	needsAttempt bool // The key is untried, or may have changed since its last attempt.
+	isInAttempt  bool // It needed an attempt when the latest one was planned, which settles that.
 	wasTried     bool // An attempt has found the key empty since the last REDIS_WAIT.
 	mayBeQueued  bool // The primary may have the command in a queue, which close must leave.
 	isPolling    bool // The primary accepts no wait, so the key is tried again at dueAt.
@@ -99,20 +104,20 @@ func (c *Conn) block(spec blockingSpec) verdict {
 	if len(spec.keys) > maxBlockingKeys {
 		return verdict("ERR a blocking command may have " + strconv.Itoa(maxBlockingKeys) + " keys")
 	}
-	b := &blockedCommand{blockingSpec: spec, conn: c, layout: c.db.layout, waiterID: rand.Int64() | 1, startedAt: c.host.Now()}
+	b := &blockedCommand{blockingSpec: spec, conn: c, waiterID: rand.Int64() | 1, startedAt: c.host.Now()}
 	b.keyIndexBySeq = map[int32]int{}
 	seen, size := map[string]bool{}, 0
 	for _, key := range spec.keys {
-		hash := c.db.layout.HashKey(key)
 		switch {
-		case len(hash) == 0:
+		case len(c.db.layout.HashKey(key)) == 0:
 			return c.confirmRefusal("ERR the empty key holds a string only")
 		case !seen[string(key)]:
 			seen[string(key)] = true
-			b.keyWaits = append(b.keyWaits, keyWait{key: key, hashKey: hash, needsAttempt: true})
+			b.keyWaits = append(b.keyWaits, keyWait{key: key, needsAttempt: true})
 			size += keyWaitBytes + len(key)
 		}
 	}
+	b.setLayout(c.db.layout)
 	b.memory = c.server.Memory.Account(membudget.Requests, c.owner)
 	if size > maxUnreservedWaitBytes && !c.largeCommands.isStarting && !b.memory.Reserve(size) {
 		return redis.NoMemory
@@ -121,6 +126,15 @@ func (c *Conn) block(spec blockingSpec) verdict {
 	c.blocked = b
 	b.advance()
 	return proceed
+}
+
+// setLayout derives the hash keys from a layout.
+func (b *blockedCommand) setLayout(layout keystore.Layout) {
+	b.layout, b.hasOneTag = layout, true
+	for i := range b.keyWaits {
+		b.keyWaits[i].hashKey = layout.HashKey(b.keyWaits[i].key)
+		b.hasOneTag = b.hasOneTag && bytes.Equal(b.keyWaits[i].hashKey, b.keyWaits[0].hashKey)
+	}
 }
 
 // Blocked reports whether a blocking command has found its keys empty and waits for a change.
@@ -202,7 +216,7 @@ func (b *blockedCommand) resolveDoubt(now int64) (next int64) {
 	if b.timeout > 0 && now-b.startedAt >= int64(b.timeout) && now-b.attemptSentAt >= int64(b.conn.server.Limits.Failover) {
 		b.reply = []byte(unknownOutcomeReply)
 	} else if now >= b.attempt.dueAt {
-		b.sendAttempt(b.attemptKeyIndex)
+		b.sendAttempt()
 	}
 	return b.attempt.dueAt
 }
@@ -228,14 +242,19 @@ func (b *blockedCommand) attemptOrTimeOut(now int64) (next int64) {
 		return next
 	}
 	if i == len(b.keyWaits) {
+		b.popLimit, b.yieldPause = 0, 0
 		return next
 	}
 	if now >= b.attempt.dueAt {
-		if a := &b.attempt.retry; i != b.attemptKeyIndex || now-a.issuedAt > int64(b.conn.server.Limits.Failover) {
-			a.releaseID() // the ID is that of another key, or so old that it could expire
+		plan := b.planAttempt(i)
+		if a := &b.attempt.retry; plan != b.plan || now-a.issuedAt > int64(b.conn.server.Limits.Failover) {
+			a.releaseID() // the ID is that of other keys, or so old that it could expire
 		}
-		b.attemptSentAt = now
-		b.sendAttempt(i)
+		for k := plan.from; k < plan.to; k++ {
+			b.keyWaits[k].isInAttempt = b.keyWaits[k].needsAttempt
+		}
+		b.plan, b.attemptSentAt = plan, now
+		b.sendAttempt()
 	}
 	return min(next, b.attempt.dueAt)
 }
@@ -253,24 +272,28 @@ func (b *blockedCommand) replyForTimeout(empty bool) []byte {
 	return w.B
 }
 
-// sendAttempt sends the attempt for a key.
-func (b *blockedCommand) sendAttempt(i int) {
-	words := b.firstAttempt
-	if words == nil {
-		words = b.attemptFor(b.keyWaits[i].key)
+// sendAttempt sends the planned attempt. Its home is its last key, the most likely to be written.
+func (b *blockedCommand) sendAttempt() {
+	keys, in := b.keyWaits[b.plan.from:b.plan.to], b.conn.db.scope
+	hash, req := keys[len(keys)-1].hashKey, proto.RedisRequest{Waiter: b.waiterID}
+	if b.plan.isProbe {
+		req.Together, in.tracksReads = true, false
+		for i := range keys {
+			req.Commands = resp.AppendCommand(req.Commands, []byte("type"), keys[i].key)
+		}
+	} else {
+		req.Commands = resp.AppendCommand(nil, b.attemptFor(keys)...)
 	}
-	hash, req := b.keyWaits[i].hashKey, proto.RedisRequest{Commands: resp.AppendCommand(nil, words...), Waiter: b.waiterID}
 	if b.layout.Spread {
-		at, _ := redis.Find(words[0]).Place(b.layout, words)
+		at, _ := placeAll(b.layout, req.Commands)
 		req.CrossTag = at.Spread
 	}
 	b.attemptIsCrossTag = req.CrossTag
 	code := proto.CodeRedisRead
-	b.attemptKeyIndex = i
-	if b.queueName != "" {
+	if b.queueName != "" { // a probe too must follow the uncommitted write that has woken it
 		code = proto.CodeRedisWrite
 	}
-	if !b.send(&b.attempt, code, hash, b.conn.encodeRequest(&b.conn.db.scope, nil, hash, &req)) {
+	if !b.send(&b.attempt, code, hash, b.conn.encodeRequest(&in, nil, hash, &req)) {
 		b.handleAttemptFailure(route.Unsent, proto.ErrOK)
 	}
 }
@@ -341,7 +364,7 @@ func (b *blockedCommand) send(r *blockingRequest, code proto.Code, hash, args []
 		}
 	}
 	if layout != b.layout {
-		b.adaptToLayout(layout)
+		b.setLayout(layout)
 		return false // the request was built for the former layout
 	}
 	r.partition = view.Map.Partition(proto.KeyHash(hash))
@@ -407,30 +430,31 @@ func (b *blockedCommand) handleAttemptReply(r *proto.Reply) {
 		b.reply = errorText(proto.ErrLocalAppFailure)
 		return
 	}
-	attempted, all := &b.keyWaits[b.attemptKeyIndex], b.attemptCoversAllKeys || b.firstAttempt != nil
-	key := attempted.key
-	if b.firstAttempt != nil {
-		key, b.firstAttempt = nil, nil
+	if b.plan.isProbe && bytes.HasPrefix(m.Value, []byte("*")) {
+		b.handleProbeResult(strings.Fields(string(m.Value))[1:])
+		return
 	}
-	reply, again := b.convertResult(key, m.Value, b.allKeysWereEmpty)
-	switch {
-	case reply != nil:
+	// As in Redis, a key of another type is an error once a later key has an element.
+	reply, again := b.convertResult(m.Value, b.allKeysWereEmpty && b.popLimit <= 1)
+	b.popLimit = 0
+	if reply != nil {
 		b.reply = bytes.Clone(reply)
-		if !all && b.queueName != "" && reply[0] != '-' {
-			attempted.mayBeQueued = false // the write has removed it
+		_, rest, _ := resp.Cut(reply)
+		key, _, _ := resp.Cut(rest) // a pop names its key, and a move has only one
+		if home := &b.keyWaits[b.plan.to-1]; reply[0] == '$' || key.IsString() && bytes.Equal(key.Text, home.key) {
+			home.mayBeQueued = false // the write has removed it
 		}
-	case again:
-	case all && !b.allKeysWereEmpty:
-		for i := range b.keyWaits {
-			b.keyWaits[i].needsAttempt = false
-		}
-	default: // a key that became ready meanwhile needs a later attempt
-		attempted.needsAttempt, attempted.wasTried = false, true
-		b.changedKeys = append(b.changedKeys, b.attemptKeyIndex)
+		return
+	}
+	for i := b.plan.from; i < b.plan.to && !again; i++ {
+		b.markTried(i)
 	}
 }
 
 func (b *blockedCommand) handleAttemptFailure(outcome route.Outcome, code proto.ErrCode) {
+	if code == proto.ErrBusy && b.attemptIsCrossTag {
+		code = proto.ErrNotEnoughMember // a home reports the failover of a participant as overload
+	}
 	b.lastAttemptFailed = true
 	switch step := b.classifyFailure(&b.attempt, b.queueName != "", outcome, code); {
 	case step == route.Again, b.reply != nil:
