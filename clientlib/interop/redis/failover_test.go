@@ -11,15 +11,21 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// TestFrameworksAcrossFailover kills the primary of a single-layout table while BullMQ works
-// through a queue and redsync holds a lock.
+// TestFrameworksAcrossFailover kills a primary while BullMQ works through a queue and
+// redsync holds a lock.
 func TestFrameworksAcrossFailover(t *testing.T) {
 	testcluster.ShortLeases(t)
 	if !allFrameworks() {
 		t.Skip("runs with " + envFrameworks + "=all")
 	}
+	for _, layout := range standalone {
+		t.Run(layout, func(t *testing.T) { testFrameworksAcrossFailover(t, layout) })
+	}
+}
+
+func testFrameworksAcrossFailover(t *testing.T, layout string) {
 	dir, script := installBullMQ(t), source(t, "bullmq.js")
-	cluster := startCluster(t, single, 3)
+	cluster := startCluster(t, layout, 3)
 	c, ctx := connect(t, cluster.target), t.Context()
 	holder := newMutex(c, "lock", 1)
 	must(t, holder.Lock())

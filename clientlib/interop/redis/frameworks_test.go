@@ -61,16 +61,19 @@ var frameworks = []struct {
 	{"asynq", everyLayout, true, useAsynq},
 	{"Django", []string{single, spread, ordinary}, false, python("django_cache.py", "django.core.cache.backends.redis.RedisCache")},
 	{"django-redis", []string{single, spread, ordinary}, false, python("django_cache.py", "django_redis.cache.RedisCache")},
+	{"django-cacheops", standalone, false, python("cacheops_queries.py")},
+	{"django-cacheops with stamps", standalone, false, python("cacheops_queries.py", "insideout")},
 	{"Flask-Limiter", everyLayout, false, python("limiter.py")},
-	{"Celery", []string{single}, false, python("celery_app.py")},
+	{"Celery", standalone, false, python("celery_app.py")},
 	{"RQ", standalone, false, python("rq_jobs.py")},
 	{"Huey", []string{single, spread, ordinary}, false, python("huey_tasks.py")},
 	{"arq", standalone, false, pythonWith("arq.txt", "arq_jobs.py")},
+	{"Dramatiq", standalone, false, python("dramatiq_actors.py")},
+	{"SAQ", standalone, false, python("saq_jobs.py")},
 	{"LangChain", standalone, false, pythonWith("retrieval.txt", "langchain_store.py")},
 	{"datasketch", standalone, false, pythonWith("retrieval.txt", "datasketch_lsh.py")},
-	{"BullMQ", everyLayout, false, func(t *testing.T, at target) {
-		runProgram(t, at, installBullMQ(t), "node", source(t, "bullmq.js"), "jobs")
-	}},
+	{"BullMQ", everyLayout, false, node("bullmq.js", "jobs")},
+	{"BullMQ upkeep", standalone, false, node("bullmq.js", "upkeep")},
 	{"Redisson", everyLayout, false, java("redisson")},
 	{"Spring Session", everyLayout, false, java("session")},
 	{"Sidekiq", standalone, false, func(t *testing.T, at target) {
@@ -150,14 +153,14 @@ func (c *cluster) checkPermanentLayout(t *testing.T) {
 	}
 }
 
-func source(t *testing.T, file string) string {
+func source(t testing.TB, file string) string {
 	path, err := filepath.Abs(filepath.Join("testdata", "frameworks", file))
 	must(t, err)
 	return path
 }
 
 // installFrom installs what a file lists. A changed file is installed again.
-func installFrom(t *testing.T, file string, commands ...[]string) string {
+func installFrom(t testing.TB, file string, commands ...[]string) string {
 	text, err := os.ReadFile(source(t, file))
 	must(t, err)
 	name := fmt.Sprintf("frameworks-%s-%.4x", file, sha256.Sum256(text))
@@ -175,17 +178,23 @@ func pythonWith(requirements, file string, args ...string) func(*testing.T, targ
 	}
 }
 
-func installPythonFrom(t *testing.T, requirements string) string {
+func installPythonFrom(t testing.TB, requirements string) string {
 	return installFrom(t, requirements, []string{"python3", "-m", "venv", "."},
 		[]string{"bin/python", "-m", "pip", "install", "--disable-pip-version-check", "-r", requirements})
 }
 
-func installSidekiq(t *testing.T) string {
+func installSidekiq(t testing.TB) string {
 	return installFrom(t, "ruby.sh", []string{"sh", source(t, "ruby.sh"), "--install"})
 }
 
-func installBullMQ(t *testing.T) string {
+func installBullMQ(t testing.TB) string {
 	return installFrom(t, "package.json", []string{"npm", "install", "--no-audit", "--no-fund", "--ignore-scripts"})
+}
+
+func node(file string, args ...string) func(*testing.T, target) {
+	return func(t *testing.T, at target) {
+		runProgram(t, at, installBullMQ(t), append([]string{"node", source(t, file)}, args...)...)
+	}
 }
 
 func java(framework string) func(*testing.T, target) {

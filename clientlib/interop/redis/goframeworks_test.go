@@ -72,10 +72,10 @@ func concurrently(t testing.TB, goroutines, n int, work func(i int) error) {
 	group.Wait()
 }
 
-func startAsynq(t testing.TB, c redis.UniversalClient, handle asynq.HandlerFunc) {
+func startAsynq(t testing.TB, c redis.UniversalClient, queues map[string]int, handle asynq.HandlerFunc) {
 	const often = 20 * time.Millisecond
 	server := asynq.NewServerFromRedisClient(c, asynq.Config{
-		Concurrency: 8, LogLevel: asynq.ErrorLevel, TaskCheckInterval: often, DelayedTaskCheckInterval: 5 * often,
+		Queues: queues, Concurrency: 8, LogLevel: asynq.ErrorLevel, TaskCheckInterval: often, DelayedTaskCheckInterval: 5 * often,
 		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return 0 },
 	})
 	must(t, server.Start(handle))
@@ -92,14 +92,14 @@ func useAsynq(t *testing.T, at target) {
 		return err
 	}
 	concurrently(t, 4, 30, func(i int) error { return enqueue("add", i) })
-	must(t, enqueue("add", 100, asynq.ProcessIn(time.Second)))
+	must(t, enqueue("add", 100, asynq.ProcessIn(time.Second), asynq.Queue("urgent")))
 	must(t, enqueue("flaky", 1000, asynq.Unique(time.Hour)))
 	if err := enqueue("flaky", 1000, asynq.Unique(time.Hour)); !errors.Is(err, asynq.ErrDuplicateTask) {
 		t.Fatalf("a duplicate of a unique task: %v", err)
 	}
 
 	var sum atomic.Int64
-	startAsynq(t, c, func(ctx context.Context, task *asynq.Task) error {
+	startAsynq(t, c, map[string]int{"default": 1, "urgent": 2}, func(ctx context.Context, task *asynq.Task) error {
 		if retries, _ := asynq.GetRetryCount(ctx); task.Type() == "flaky" && retries == 0 {
 			return errors.New("once more")
 		}
@@ -110,7 +110,8 @@ func useAsynq(t *testing.T, at target) {
 	inspector := asynq.NewInspectorFromRedisClient(c)
 	testenv.Eventually(t, "all tasks are completed", func() bool {
 		queue, err := inspector.GetQueueInfo("default")
-		return err == nil && queue.Completed == 32
+		urgent, urgentErr := inspector.GetQueueInfo("urgent")
+		return err == nil && urgentErr == nil && queue.Completed == 31 && urgent.Completed == 1
 	})
 	if got, want := sum.Load(), int64(29*30/2+100+1000); got != want {
 		t.Errorf("the tasks add up to %d, want %d", got, want)

@@ -140,7 +140,7 @@ func runFor(timeout time.Duration, dir string, command ...string) (string, error
 }
 
 // install runs the commands in a cached directory, or skips the test with the reason.
-func install(t *testing.T, name string, commands ...[]string) string {
+func install(t testing.TB, name string, commands ...[]string) string {
 	t.Helper()
 	dir, err := filepath.Abs(filepath.Join("../../../.cache/interop", name))
 	must(t, err)

@@ -11,11 +11,6 @@ func TestProductionSizes(t *testing.T) {
 	c := startCluster(t, single, 3)
 	addresses, err := c.Redis()
 	must(t, err)
-	node := func(file string, args ...string) func(*testing.T, target) {
-		return func(t *testing.T, at target) {
-			runProgram(t, at, installBullMQ(t), append([]string{"node", source(t, file)}, args...)...)
-		}
-	}
 	for _, s := range []struct {
 		name string
 		run  func(*testing.T, target)
@@ -42,5 +37,6 @@ func TestProductionSizesAcrossHashTags(t *testing.T) {
 	}
 	c := startCluster(t, spread, 3)
 	t.Run("redis-py pipeline of 10000 SETs", func(t *testing.T) { python("sizes.py", "pipeline")(t, c.target) })
+	t.Run("Bull addBulk of 250 jobs", func(t *testing.T) { node("bull.js")(t, c.target) })
 	t.Run("Spring cache clear of 25000 entries", func(t *testing.T) { java("cache")(t, c.target) })
 }

@@ -19,8 +19,12 @@ import (
 // outageLength is far longer than the time for which the Redis port holds a command.
 const outageLength = 30 * time.Second
 
-// jobSystem is a framework with a program that takes the arguments `work` and `add FILE`. The jobs
-// that it adds create the file and add themselves again, so the worker is always busy.
+// jobChains is the number of jobs that a jobSystem adds, half of them to each of its two queues.
+const jobChains = 16
+
+// jobSystem is a framework with a program that takes the arguments `work CONCURRENCY` and `add FILE
+// RUNS PAUSE`. An added job appends a byte to the file, pauses for some milliseconds, and adds
+// itself again until it has run that often.
 type jobSystem struct {
 	name, dir string
 	command   []string
@@ -31,16 +35,25 @@ type jobSystem struct {
 	log    []byte        // the worker's output, once it has ended
 }
 
+func installJobSystems(t testing.TB) []*jobSystem {
+	python := installPythonFrom(t, "celery_worker.txt")
+	return []*jobSystem{
+		{name: "Celery", dir: python, command: []string{filepath.Join(python, "bin/python"), source(t, "celery_worker.py")}},
+		{name: "Sidekiq", dir: installSidekiq(t), command: []string{"sh", source(t, "ruby.sh"), source(t, "sidekiq_worker.rb")}},
+		{name: "BullMQ", dir: installBullMQ(t), command: []string{"node", source(t, "bullmq.js")}},
+	}
+}
+
 func (s *jobSystem) run(ctx context.Context, at target, args ...string) ([]byte, error) {
 	return programUntil(ctx, at, s.dir, slices.Concat(s.command, args)...)
 }
 
 // startWorker starts a worker that runs until the test ends.
-func (s *jobSystem) startWorker(t *testing.T, at target) {
+func (s *jobSystem) startWorker(t testing.TB, at target, concurrency string) {
 	s.marks, s.exited = t.TempDir(), make(chan struct{})
 	go func() {
 		defer close(s.exited)
-		s.log, _ = s.run(t.Context(), at, "work") // any exit before the end is a failure
+		s.log, _ = s.run(t.Context(), at, "work", concurrency) // any exit before the end is a failure
 	}()
 	t.Cleanup(func() {
 		<-s.exited
@@ -57,7 +70,7 @@ func (s *jobSystem) expectProgress(t *testing.T, at target) {
 	testenv.Succeeds(t, "adding jobs for "+s.name, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), testenv.Timeout)
 		defer cancel()
-		if out, err := s.run(ctx, at, "add", mark); err != nil {
+		if out, err := s.run(ctx, at, "add", mark, "1000000", "20"); err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
 		return nil
@@ -74,21 +87,17 @@ func (s *jobSystem) expectProgress(t *testing.T, at target) {
 }
 
 // TestWorkersOutliveOutages has busy workers with default settings go through one fault after
-// another. They are connected to a server that is not the primary at first.
+// another, while their table moves from the single layout to spread. They are connected to a server
+// that is not the primary at first.
 func TestWorkersOutliveOutages(t *testing.T) {
 	testcluster.ShortLeases(t)
 	if !allFrameworks() {
 		t.Skip("runs with " + envFrameworks + "=all")
 	}
-	python := installPythonFrom(t, "celery_worker.txt")
-	systems := []*jobSystem{
-		{name: "Celery", dir: python, command: []string{filepath.Join(python, "bin/python"), source(t, "celery_worker.py")}},
-		{name: "Sidekiq", dir: installSidekiq(t), command: []string{"sh", source(t, "ruby.sh"), source(t, "sidekiq_worker.rb")}},
-		{name: "BullMQ", dir: installBullMQ(t), command: []string{"node", source(t, "bullmq.js")}},
-	}
+	systems := installJobSystems(t)
 	c := startCluster(t, single, 3)
 	for _, s := range systems {
-		s.startWorker(t, c.target)
+		s.startWorker(t, c.target, "2")
 	}
 	expectProgress := func() {
 		for _, s := range systems {
@@ -97,13 +106,20 @@ func TestWorkersOutliveOutages(t *testing.T) {
 	}
 	expectProgress()
 
-	t.Log("the primary falls silent")
-	must(t, c.Pause(c.primary.Name))
 	client := connect(t, c.target)
-	testenv.Succeeds(t, "the table has a new primary", func() error { return client.Set(t.Context(), "k", 1, 0).Err() })
+	silenceServer := func() {
+		t.Log("a primary falls silent")
+		must(t, c.Pause(c.primary.Name))
+		testenv.Succeeds(t, "the table has new primaries", func() error { return client.DBSize(t.Context()).Err() })
+		expectProgress()
+		must(t, c.Kill(c.primary.Name))
+		must(t, c.Start(c.primary.Name))
+		c.Settle()
+	}
+	silenceServer()
+	c.Shell().Succeeds(t, "pegasus-shell set_layout temp spread -p 16 --yes")
 	expectProgress()
-	must(t, c.Kill(c.primary.Name))
-	must(t, c.Start(c.primary.Name))
+	silenceServer()
 
 	addresses, err := c.Redis()
 	must(t, err)

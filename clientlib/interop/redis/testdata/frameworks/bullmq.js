@@ -1,30 +1,32 @@
-// BullMQ: bullmq.js jobs|failover|work|add FILE|count ADDRESS...
+// BullMQ: bullmq.js jobs|upkeep|failover|work ...|add ...|count ADDRESS...
 // frameworks_test.go describes the server in the environment.
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
 const fs = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
+const { isDeepStrictEqual } = require("node:util");
 const { FlowProducer, Queue, QueueEvents, Worker } = require("bullmq");
 const Redis = require("ioredis");
 
 const [host, port] = process.env.REDIS_ADDRESS.split(":");
 const layout = process.env.REDIS_LAYOUT;
 const connect = () => layout === "slots" ? new Redis.Cluster([{ host, port }]) : new Redis({ host, port, maxRetriesPerRequest: null });
-const options = () => ({ connection: connect(), prefix: layout === "single" ? "bull" : "{bull}" });
+const options = () => ({ connection: connect(), prefix: ["single", "spread"].includes(layout) ? "bull" : "{bull}" });
 
 async function until(condition) {
   while (!(await condition())) await sleep(20);
 }
 
-// Results, a delay, a priority, a retry and a flow.
+// Results, a delay, a priority, a retry and a flow across two queues.
 async function jobs() {
   const queue = new Queue("jobs", options());
   const events = new QueueEvents("jobs", { ...options(), lastEventId: "0" });
-  new Worker("jobs", async (job) => {
+  const run = async (job) => {
     if (job.name === "flaky" && job.attemptsMade < 2) throw new Error("once more");
     if (job.name === "sum") return Object.values(await job.getChildrenValues()).reduce((a, b) => a + b);
     return job.data.n * job.data.n;
-  }, { ...options(), concurrency: 4 });
+  };
+  for (const name of ["jobs", "children"]) new Worker(name, run, { ...options(), concurrency: 4 });
 
   const numbers = [...Array(30).keys()];
   const added = await queue.addBulk(numbers.map((n) => ({ name: "square", data: { n } })));
@@ -32,12 +34,43 @@ async function jobs() {
   for (const [name, opts] of [["square", { delay: 200 }], ["square", { priority: 3 }], ["flaky", { attempts: 3, backoff: 50 }]]) {
     assert.equal(await (await queue.add(name, { n: 7 }, opts)).waitUntilFinished(events), 49);
   }
-  const children = [3, 4].map((n) => ({ name: "square", queueName: "jobs", data: { n } }));
+  const children = [3, 4].map((n) => ({ name: "square", queueName: "children", data: { n } }));
   const flow = await new FlowProducer(options()).add({ name: "sum", queueName: "jobs", children });
   assert.equal(await flow.job.waitUntilFinished(events), 25);
-  assert.deepEqual(await queue.getJobCounts("completed", "failed", "active"), { completed: 36, failed: 0, active: 0 });
+  assert.deepEqual(await queue.getJobCounts("completed", "failed", "active"), { completed: 34, failed: 0, active: 0 });
   await queue.obliterate({ force: true });
   assert.equal(await queue.getCompletedCount(), 0);
+}
+
+// The rare paths: a stalled job, failed jobs, pausing, and the removal of jobs in bulk.
+async function upkeep() {
+  const queue = new Queue("upkeep", options());
+  const counts = async (want) => isDeepStrictEqual(await queue.getJobCounts(...Object.keys(want)), want);
+  const stalled = await queue.add("stalled", {});
+  await new Worker("upkeep", null, { ...options(), lockDuration: 100 }).getNextJob("a worker that dies");
+  let broken = true;
+  new Worker("upkeep", async (job) => assert(!broken || job.id === stalled.id), { ...options(), concurrency: 8, stalledInterval: 200 });
+  await until(() => stalled.isCompleted());
+
+  await queue.addBulk(Array(20).fill({ name: "broken", data: {} }));
+  await until(() => counts({ failed: 20 }));
+  broken = false;
+  await queue.retryJobs();
+  await queue.add("tomorrow", {}, { delay: 86_400_000 });
+  await queue.promoteJobs();
+  await queue.upsertJobScheduler("often", { every: 100, limit: 2 });
+  await until(() => counts({ completed: 24, failed: 0 }));
+  await sleep(2); // clean takes only older jobs
+  assert.equal((await queue.clean(0, 0, "completed")).length, 24);
+
+  await queue.pause();
+  const addOnce = async () => (await queue.add("once", {}, { deduplication: { id: "once" } })).id;
+  assert.equal(await addOnce(), await addOnce());
+  await queue.drain();
+  assert.equal(await queue.count(), 0);
+  await queue.addBulk(Array(1200).fill({ name: "unwanted", data: {} }));
+  await queue.obliterate();
+  assert.deepEqual(await connect().keys("*:upkeep:[0-9]*"), []);
 }
 
 // The test kills the primary once the key "working" exists, and then sets "killed". Every job must
@@ -63,20 +96,22 @@ async function failover() {
   console.log(added, "jobs completed");
 }
 
-// A worker for workers_test.go.
-async function work() {
-  const queue = new Queue("again", options());
-  const worker = new Worker("again", async (job) => {
-    fs.writeFileSync(job.data.mark, "");
-    await sleep(20);
-    await queue.add("again", job.data);
-  }, { ...options(), concurrency: 2, autorun: false });
-  worker.on("error", (error) => console.log("worker:", error.message));
-  await worker.run();
+// jobSystem in workers_test.go describes work and add. A BullMQ worker serves one queue.
+async function work(concurrency) {
+  await Promise.all(["high", "low"].map((name) => {
+    const queue = new Queue(name, options());
+    const worker = new Worker(name, async ({ data }) => {
+      fs.appendFileSync(data.mark, ".");
+      if (data.pause > 0) await sleep(data.pause);
+      if (data.left > 1) await queue.add("again", { ...data, left: data.left - 1 });
+    }, { ...options(), concurrency: concurrency / 2, autorun: false });
+    return worker.on("error", (error) => console.log("worker:", error.message)).run();
+  }));
 }
 
-async function add(mark) {
-  await new Queue("again", options()).addBulk(Array(10).fill({ name: "again", data: { mark } }));
+async function add(mark, left, pause) {
+  const job = { name: "again", data: { mark, left: Number(left), pause: Number(pause) } };
+  await Promise.all(["high", "low"].map((name) => new Queue(name, options()).addBulk(Array(8).fill(job))));
 }
 
 // One worker on each server. BullMQ counts them with CLIENT LIST, on whichever server it is.
@@ -90,7 +125,7 @@ async function count(...addresses) {
   for (const queue of queues) await until(async () => await queue.getWorkersCount() === addresses.length - 1);
 }
 
-({ jobs, failover, work, add, count })[process.argv[2]](...process.argv.slice(3)).then(() => process.exit(0), (error) => {
+({ jobs, upkeep, failover, work, add, count })[process.argv[2]](...process.argv.slice(3)).then(() => process.exit(0), (error) => {
   console.error(error);
   process.exit(1);
 });

@@ -1,5 +1,4 @@
-"""A Celery worker for workers_test.go: celery_worker.py work|add FILE."""
-import pathlib
+"""A Celery worker; jobSystem in workers_test.go describes the arguments."""
 import sys
 import time
 
@@ -11,14 +10,16 @@ app = Celery("celery_worker", broker=URL)
 
 
 @app.task(name="again")
-def again(mark):
-    pathlib.Path(mark).touch()
-    time.sleep(0.02)
-    again.delay(mark)
+def again(queue, mark, left, pause):
+    with open(mark, "a") as file:
+        file.write(".")
+    time.sleep(pause / 1000)
+    if left > 1:
+        again.apply_async((queue, mark, left - 1, pause), queue=queue)
 
 
 if sys.argv[1] == "work":
-    app.worker_main(["--quiet", "worker", "--concurrency", "2"])
+    app.worker_main(["--quiet", "worker", "--concurrency", sys.argv[2], "--queues", "celery-high,celery-low"])
 else:
-    for _ in range(10):
-        again.delay(sys.argv[2])
+    for name in ["celery-high", "celery-low"] * 8:
+        again.apply_async((name, sys.argv[2], int(sys.argv[3]), int(sys.argv[4])), queue=name)

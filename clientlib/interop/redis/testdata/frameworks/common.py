@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import threading
+import time
 
 ADDRESS = os.environ["REDIS_ADDRESS"]
 URL = "redis://%s/0" % ADDRESS
@@ -16,6 +17,14 @@ PATIENCE = 120
 def same(what, got, want):
     if got != want:
         raise AssertionError("%s: got %r, want %r" % (what, got, want))
+
+
+def until(condition):
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        if time.monotonic() > deadline:
+            raise TimeoutError
+        time.sleep(0.05)
 
 
 def concurrently(threads, repeats, work):
@@ -31,7 +40,7 @@ def worker(*arguments):
     """Runs a Python module beside the caller."""
     process = subprocess.Popen([sys.executable, "-m", *arguments], cwd=os.path.dirname(__file__))
     try:
-        yield
+        yield process
     finally:
         process.kill()
         process.wait()
