@@ -34,8 +34,11 @@ async def result(job):
 
 async def main():
     orphan = await queues[0].enqueue("flaky", dies=True, retries=9, timeout=2)
+    # SAQ loses a job if its worker dies during a sweep, so the lock of the sweeps is held meanwhile.
+    await queues[0].redis.set("saq:urgent:sweep", 1)
     with worker("saq", "saq_jobs.settings") as process:
         process.wait(PATIENCE)
+    await queues[0].redis.delete("saq:urgent:sweep")
     running = [asyncio.create_task(Worker(**settings | {"queue": queue}).start()) for queue in queues]
     same("the dead worker's job ran again", await result(orphan) > 1, True)
     for queue in queues:
