@@ -20,7 +20,7 @@ func firstOf(c *call) {
 		text := bytes.Clone(c.Out.B[at:])
 		c.Out.B = c.Out.B[:at]
 		if len(text) > 0 && !Empty(text) {
-			c.Out.B = append(c.Out.B, WithKey(name, text)...)
+			c.Out.B = append(c.Out.B, withKey(name, text)...)
 			return
 		}
 	}
@@ -36,9 +36,9 @@ func Empty(text []byte) bool {
 	return false
 }
 
-// WithKey prefixes the reply of a pop with the key that it came from.
-func WithKey(key, text []byte) []byte {
-	if key == nil || text[0] == '-' {
+// withKey prefixes the reply of a pop with the key that it came from.
+func withKey(key, text []byte) []byte {
+	if text[0] == '-' {
 		return text
 	}
 	w := resp.Writer{}

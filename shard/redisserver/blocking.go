@@ -16,8 +16,6 @@ type blockingSpec struct {
 	keys    [][]byte
 	// queueName groups the commands that compete for the same elements. It is "" for XREAD.
 	queueName string
-	// firstAttempt is is unused; blockedCommand.adaptToLayout still names it.
-	firstAttempt [][]byte
 	// attemptFor returns the command that tries some keys in order. It gets all keys if
 	// attemptCoversAllKeys.
 	attemptFor           func(keys []keyWait) [][]byte

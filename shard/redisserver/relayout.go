@@ -173,14 +173,3 @@ func (t *transaction) adaptToLayout(layout keystore.Layout) {
 		t.addHashKey(at.Hash)
 	}
 }
-
-// adaptToLayout adapts the keys of a blocked command to the layout of their table.
-func (b *blockedCommand) adaptToLayout(layout keystore.Layout) {
-	b.layout = layout
-	for i := range b.keyWaits {
-		w := &b.keyWaits[i]
-		if w.hashKey = layout.HashKey(w.key); !b.attemptCoversAllKeys && !bytes.Equal(w.hashKey, b.keyWaits[0].hashKey) {
-			b.firstAttempt = nil // the keys are tried one by one
-		}
-	}
-}

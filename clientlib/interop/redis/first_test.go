@@ -25,7 +25,7 @@ const (
 // records.
 func TestFirstApplication(t *testing.T) {
 	meta, _, _ := strings.Cut(os.Getenv("PEGASUS_METAS"), ",")
-	firstApplication(t, meta, servers()[0], "Ann has 42 visits\n", func(t *testing.T) {
+	firstApplication(t, meta, servers()[0], "temp", "Ann has 42 visits\n", func(t *testing.T) {
 		tool(t, "redis-cli", 0, "hset", "user:1", "name", "Bob", "visits", "41")
 	})
 }
@@ -45,7 +45,7 @@ func TestReadmeWithDev(t *testing.T) {
 	address, dir := submatch(t, `redis://(\S+)`, printed), submatch(t, `data and logs +(.+) \(deleted`, printed)
 	db := redis.NewClient(&redis.Options{Addr: address, DialTimeout: testcluster.Timeout, ReadTimeout: testcluster.Timeout})
 	defer db.Close()
-	firstApplication(t, submatch(t, `native clients +(\S+)`, printed), address, "Ann has 1 visits\n", func(t *testing.T) {
+	firstApplication(t, submatch(t, `native clients +(\S+)`, printed), address, "db0", "Ann has 1 visits\n", func(t *testing.T) {
 		must(t, db.Del(t.Context(), "user:1").Err())
 	})
 	if info, err := os.Stat(filepath.Join(dir, "backups")); err != nil || !info.IsDir() {
@@ -69,8 +69,9 @@ func submatch(t *testing.T, pattern, text string) string {
 
 const firstPage = "conf/docs/start/first-application.md"
 
-// firstApplication runs each program of the manual after prepare, changing only its address.
-func firstApplication(t *testing.T, meta, redisAddress, want string, prepare func(*testing.T)) {
+// firstApplication runs each program of the manual after prepare, changing only its address
+// and the table of database 0.
+func firstApplication(t *testing.T, meta, redisAddress, table, want string, prepare func(*testing.T)) {
 	page, err := os.ReadFile(testenv.Root(firstPage))
 	must(t, err)
 	_, err = netip.ParseAddrPort(meta)
@@ -88,6 +89,7 @@ func firstApplication(t *testing.T, meta, redisAddress, want string, prepare fun
 		if !strings.Contains(source, usual) {
 			t.Fatalf("the program does not name %s, so it would connect to its library's default", usual)
 		}
+		source = strings.Replace(source, `"db0"`, strconv.Quote(table), 1)
 		path := filepath.Join(t.TempDir(), file)
 		must(t, os.WriteFile(path, []byte(strings.ReplaceAll(source, usual, ours)), 0o644))
 		prepare(t)

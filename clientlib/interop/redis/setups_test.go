@@ -33,7 +33,7 @@ func TestOneApplicationOnEverySetup(t *testing.T) {
 		check(t, "env", "REDIS_ADDRESS="+submatch(t, `redis://(\S+)`, printed))
 	})
 	t.Run("start", func(t *testing.T) {
-		flags := append(flagsIn(t, "README.md", `make onebox ONEBOX_FLAGS=(\S+)`), "--free-ports", "--steady")
+		flags := append(flagsIn(t, "conf/docs/start/production.md", "`run` with `(.*?)`"), "--free-ports", "--steady")
 		dir := t.TempDir()
 		t.Cleanup(func() { runOnebox(t, "--dir", dir, "wipe") })
 		runOnebox(t, append(flags, "--dir", dir, "start")...)
