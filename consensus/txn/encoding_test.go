@@ -42,6 +42,12 @@ func TestEncodingsRoundTrip(t *testing.T) {
 	expect(t, r, err, storedRecord{mark: markDecision, id: sampleID, participants: []Range{{0, 4}, {300, 512}}})
 }
 
+func TestNarrowedIntentKeepsTheLockOfTheWholePartition(t *testing.T) {
+	intent := encodeIntentHeader(sampleID, 5, []Lock{WholePartition})
+	narrowed, err := Narrow(intent, func(uint64) bool { return false }, func([]byte) []byte { return nil })
+	expect(t, narrowed, err, intent)
+}
+
 // A cut before the opaque end of an encoding is an error, and no damage causes a panic.
 func TestTruncatedEncodingsFailAndDamageCausesNoPanic(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))

@@ -1,6 +1,7 @@
 package crosstag
 
 import (
+	"bytes"
 	"slices"
 
 	"pegasus/consensus/txn"
@@ -39,6 +40,8 @@ type share struct {
 	// furtherLocks go with the next reads, and guesses becomes those at the end of a run.
 	furtherLocks []txn.Lock
 	guesses      []byte
+	// resultStarts has the first bytes of each result after which the rehearsal has continued.
+	resultStarts map[string]bool
 	writes       []byte // writes is the payload with its effects, or nil if it has none.
 	// trackPayload has the reads that client caches track, if there are no writes to carry them.
 	trackPayload []byte
@@ -211,6 +214,22 @@ func (s *share) addRehearsal(words ...[]byte) {
 		s.reads = resp.AppendCommand(s.reads, words...)
 	}
 }
+
+// repeatsRecords notes a result of the rehearsal, and reports whether an earlier one began alike.
+// The partition forgets its results, so commands on the same large key would each send it again.
+func (s *share) repeatsRecords(result []byte) bool {
+	const comparedBytes = 256
+	if s.resultStarts == nil {
+		s.resultStarts = map[string]bool{}
+	}
+	start := string(result[:min(len(result), comparedBytes)])
+	repeats := s.resultStarts[start]
+	s.resultStarts[start] = true
+	return repeats
+}
+
+// mayHaveWatch reports whether a rehearsal may check a watched key, which only its partition can.
+func mayHaveWatch(rehearsal []byte) bool { return bytes.Contains(rehearsal, []byte(redis.Watched)) }
 
 // lockingShare returns the share that has locked a hash key, or nil.
 func (p *plan) lockingShare(hashKey []byte, write bool) *share {

@@ -252,6 +252,8 @@ func (a *attempt) receiveResults(parts []txn.Part) (answered bool) {
 			a.refusal = "ERR " + string(errMalformed)
 		case s.reads[1] == kindPrefetch && a.prefetchedBytes > maxReadAheadBytes:
 			s.reads = nil // the next run shows whether the others are needed
+		case s.reads[1] == kindRehearse && s.repeatsRecords(result[headerLen:]) && a.fetchedBytes > maxReadAheadBytes && !mayHaveWatch(s.reads):
+			s.reads = nil // the evaluation fetches each record only once
 		default:
 			answered = false
 		}

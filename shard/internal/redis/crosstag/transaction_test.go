@@ -128,6 +128,17 @@ func TestRehearsalContinuesAfterAFullResult(t *testing.T) {
 	}
 }
 
+func TestRepeatedReadsOfLargeKeysStayWithinTheLimit(t *testing.T) {
+	const size, repeats = 1 << 20, redis.MaxCrossTagReadBytes >> 20
+	r, value := newRig(t), strings.Repeat("v", size)
+	r.do("MSET {a}1 " + value + " {a}2 " + value)
+	got := r.do(slices.Repeat([]string{"STRLEN {a}1", "STRLEN {a}2"}, repeats)...)
+	want := fmt.Sprintf("*%d\r\n", 2*repeats) + strings.Repeat(fmt.Sprintf(":%d\r\n", size), 2*repeats)
+	if got != want {
+		t.Errorf("got %.200q after %d round trips", got, r.rounds)
+	}
+}
+
 func TestValuesStayWithTheirOwnersUnlessTheyAreNeeded(t *testing.T) {
 	r, value := newRig(t), strings.Repeat("v", 50_000)
 	r.do("MSET a "+value+" b "+value+" {a}1 "+value, "SET c "+value)
