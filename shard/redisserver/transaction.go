@@ -21,7 +21,7 @@ type transaction struct {
 	// commands holds the encoded commands for the primary, and commandCount is their number.
 	commands     chunkedBuffer
 	commandCount int
-	// hashKey is the hash key of the first key, or nil before that. Except in the spread layout, all
+	// hashKey is the hash key of the first key, or nil before that. Outside the spread layout, all
 	// keys share it. request has the keys for Conn.order. Both are valid only for layout.
 	hashKey  []byte
 	request  order.Request

@@ -21,7 +21,7 @@ type plan struct {
 	refusal string
 
 	// locksTable is set if the shares are all partitions, with txn.WholePartition. Otherwise
-	// furtherHashes has the locks that the evaluation has added. They are exclusive if scriptWrites.
+	// furtherHashes has the locks that the evaluation has added, exclusive if scriptWrites.
 	locksTable    bool
 	furtherHashes map[uint64]bool
 	scriptWrites  bool // a script may write any key

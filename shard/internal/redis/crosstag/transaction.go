@@ -20,8 +20,8 @@ const (
 	// that it cannot starve, or instead of more than maxFurtherLocks.
 	maxLockingAttempts = 6
 	maxFurtherLocks    = redis.MaxCrossTagTags
-	// From so many round trips or misses on, a slow request, and not a busy server, is taken for the
-	// cause of a long evaluation.
+	// From so many round trips or misses on, a slow request, and not a busy server, is taken for
+	// the cause of a long evaluation.
 	slowRequestRounds = 64
 	slowRequestMisses = 100_000
 )

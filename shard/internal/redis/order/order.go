@@ -158,7 +158,7 @@ type Order struct {
 	// for the replies to earlier requests, so a slow read delays nothing under other hash keys.
 	active [Buckets][Unchained]uint16
 
-	// unchained is the latest request that is not chained. Those that may use any key are in anyKey,
+	// unchained is the latest request that is not chained. Those on any key are in anyKey,
 	// and the others in byHash, which drops the answered ones when its size reaches pruneAt.
 	unchained mark
 	anyKey    uses
