@@ -86,9 +86,9 @@ func (s *jobSystem) expectProgress(t *testing.T, at target) {
 	})
 }
 
-// TestWorkersOutliveOutages has busy workers with default settings go through one fault after
-// another, while their table moves from the single layout to spread. They are connected to a server
-// that is not the primary at first.
+// TestWorkersOutliveOutages has busy workers with default connection settings go through one fault
+// after another, while their table moves from the single layout to spread. They are connected to a
+// server that is not the primary at first.
 func TestWorkersOutliveOutages(t *testing.T) {
 	testcluster.ShortLeases(t)
 	if !allFrameworks() {
@@ -97,7 +97,11 @@ func TestWorkersOutliveOutages(t *testing.T) {
 	systems := installJobSystems(t)
 	c := startCluster(t, single, 3)
 	for _, s := range systems {
-		s.startWorker(t, c.target, "2")
+		concurrency := "2"
+		if s.name == "Celery" { // its pool of processes sometimes loses tasks when it reconnects
+			concurrency = "1"
+		}
+		s.startWorker(t, c.target, concurrency)
 	}
 	expectProgress := func() {
 		for _, s := range systems {

@@ -19,7 +19,8 @@ def again(queue, mark, left, pause):
 
 
 if sys.argv[1] == "work":
-    app.worker_main(["--quiet", "worker", "--concurrency", sys.argv[2], "--queues", "celery-high,celery-low"])
+    pool = "solo" if sys.argv[2] == "1" else "prefork"
+    app.worker_main(["--quiet", "worker", "--pool", pool, "--concurrency", sys.argv[2], "--queues", "celery-high,celery-low"])
 else:
     for name in ["celery-high", "celery-low"] * 8:
         again.apply_async((name, sys.argv[2], int(sys.argv[3]), int(sys.argv[4])), queue=name)
