@@ -15,7 +15,7 @@ func TestStartGivesOnlyANewClusterDatabase0(t *testing.T) {
 	t.Setenv("PEGASUS_SHELL_CONFIG", t.TempDir()+"/shell.toml")
 	listed := regexp.MustCompile(`(?m)^table +(\w+ +\d+)|connect a (Redis) client`)
 	for flags, want := range map[string]string{
-		"":              "db0 16 temp 8 stat 4 Redis",
+		"":              "temp 8 stat 4 db0 16 Redis",
 		"--redis":       "temp 8 stat 4 Redis",
 		"--redis=false": "temp 8 stat 4",
 	} {
