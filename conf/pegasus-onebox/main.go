@@ -34,9 +34,10 @@ const usage = `pegasus-onebox [flags] COMMAND
   init HOST ...   write the configuration of a cluster on several machines; init --help tells more
   cert ...        issue or revoke the certificate of a user or a server; see cert --help
 
-start gives a new cluster the Redis ports 6379, 6380, ..., or the next free ones, and the Redis database 0:
-the table db0, with the layout spread. With --redis-layout spread before the command, dev, start and run have
-16 such databases. --redis and --dev-databases are for the other layouts (docs/develop/redis-layouts.md).
+Without other flags than --dir, --bin and --free-ports, start gives a new cluster the Redis ports 6379, 6380, ...,
+or the next free ones, and the Redis database 0: the table db0, with the layout spread. With --redis-layout spread
+before the command, dev, start and run have 16 such databases, whatever the other flags. --redis and
+--dev-databases are for the other layouts (docs/develop/redis-layouts.md).
 
 With --secure before the command, start and run make a cluster with TLS and logins. What a program needs
 to connect is printed; run sets it for CMD.
@@ -117,7 +118,7 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 		if g.Name == "dir" {
 			place = c.o.Dir
 		}
-		if g.Name == "redis" { // also --redis=false
+		if g.Name != "dir" && g.Name != "bin" && g.Name != "free-ports" { // others describe the cluster
 			c.o.SpreadDatabase = false
 		}
 		if g.Value.String() == "0" {

@@ -15,9 +15,9 @@ func TestStartGivesOnlyANewClusterDatabase0(t *testing.T) {
 	t.Setenv("PEGASUS_SHELL_CONFIG", t.TempDir()+"/shell.toml")
 	listed := regexp.MustCompile(`(?m)^table +(\w+ +\d+)|connect a (Redis) client`)
 	for flags, want := range map[string]string{
-		"":              "temp 8 stat 4 db0 16 Redis",
-		"--redis":       "temp 8 stat 4 Redis",
-		"--redis=false": "temp 8 stat 4",
+		"":                               "temp 8 stat 4 db0 16 Redis",
+		"--metas 1 --replicas 1 --redis": "temp 8 stat 4 Redis",
+		"--metas 1 --replicas 1":         "temp 8 stat 4",
 	} {
 		dir := t.TempDir()
 		run := func(line string) (found string) {
@@ -31,7 +31,7 @@ func TestStartGivesOnlyANewClusterDatabase0(t *testing.T) {
 			return strings.Join(strings.Fields(found), " ")
 		}
 		t.Cleanup(func() { run("stop") })
-		for _, line := range []string{flags + " --free-ports --metas 1 --replicas 1 start", "start"} {
+		for _, line := range []string{flags + " --free-ports start", "start"} {
 			if got := run(line); got != want {
 				t.Errorf("created with %q, %q prints %q; want %q", flags, line, got, want)
 			}
