@@ -323,7 +323,7 @@ func lineEndOf(sample []byte) byte {
 }
 
 // sepLine matches the first line that declares the delimiter for Excel.
-var sepLine = regexp.MustCompile(`^(?i)sep=([^\r\n"\\\x{80}-\x{10ffff}])(\r\n|\r|\n)`)
+var sepLine = regexp.MustCompile(`^(?i:sep)=([^\r\n"\\\x{80}-\x{10ffff}])(\r\n|\r|\n)`)
 
 func columnNumber(name string) (int, bool) {
 	n, err := strconv.Atoi(name)

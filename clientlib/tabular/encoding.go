@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"pegasus/clientlib/notation"
@@ -136,18 +137,18 @@ func spreadsheetChanges(b []byte) bool {
 	if strings.IndexByte("=+-@\t\n'#", b[0]) >= 0 {
 		return true
 	}
-	return !plainInteger.Match(b) && typedCell.Match(b)
+	return !plainInteger.Match(b) && typedCell().Match(b)
 }
 
 // plainInteger is kept as it is. From 12 digits on, a cell shows and saves an exponent.
 var plainInteger = regexp.MustCompile(`^(0|[1-9][0-9]{0,10})$`)
 
 // typedCell matches a boolean, or a text with digits whose only words belong to numbers, dates and
-// times.
-var typedCell = func() *regexp.Regexp {
+// times. Compiling it takes milliseconds, which most programs need not spend.
+var typedCell = sync.OnceValue(func() *regexp.Regexp {
 	const part = `(?:[^\pL]|e|[ap]m?|t|z|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*)*`
 	return regexp.MustCompile(`(?i)^(?:\s*(?:true|false)\s*|` + part + `\pN` + part + `)$`)
-}()
+})
 
 // readable reports whether bytes can be written literally: other programs neither change them nor
 // read them as something else.
