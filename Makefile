@@ -56,7 +56,7 @@ ANY_TIER    := quick $(filter-out full race,$(OTHER_TIERS))
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
-	test-system test-all test-gate console-deps test-programs race-programs fuzz sanitize checksums image container-package release-test image-test \
+	test-system test-all test-gate console-deps test-programs race-programs race-packages fuzz sanitize checksums image container-package release-test image-test \
 	console-test test-race stress sim planted-fresh mutate faults faults-large faults-busy upgrade-test package-test arm64-test apache-test bench perf perf-counts perf-micro sim-scale $(SCENARIOS:%=bench-%)
 
 ##@ Building
@@ -120,7 +120,7 @@ check: deps ## formatting, vet, staticcheck and ESLint of newer files, actionlin
 		if [ -n "$$bad" ]; then echo "gofmt -w these files:"; echo "$$bad"; exit 1; fi
 	go vet -tags system,holdpoints ./... ./.ci/initcheck ./.ci/mutate ./.ci/suite
 	@# What only a release is built with.
-	go vet -tags release,grocksdb_clean_link ./engine/rocks
+	go vet -tags release ./engine/rocks
 	@# go mod verify has no checksum for this module where another one takes it from its folder.
 	@for m in $(MODULES); do \
 		(cd $$m && echo "go vet $$m" && go vet ./... && { grep -q '^replace pegasus ' go.mod || go mod verify; }) || exit 1; \
@@ -146,7 +146,8 @@ test-system: deps ## the other tests on real clusters and servers, and the race 
 test-all: deps ## test, test-system, interop and console-test
 	@$(SUITE_RUN) quick $(OTHER_TIERS)
 
-# The last step of .ci/run.
+# The longest step of .ci/run. A package that hangs prints its goroutines before the time limit of CI ends the run.
+test-gate: TEST_TIMEOUT = 20m
 test-gate: deps
 	@$(SUITE_RUN) -repeat-timeouts $(OTHER_TIERS)
 
@@ -157,6 +158,10 @@ test-programs: deps
 race-programs: deps
 	go build -tags holdpoints -o .cache/race-programs/ $(filter-out %-shell,$(MAINS))
 	go build -race -o .cache/race-programs/ $(filter %-shell,$(MAINS))
+
+# Fills the compiler's cache for the race tier.
+race-packages: deps
+	go build -race -tags system ./shard ./shard/nodetest/... ./metasvc ./clientlib/internal/shell
 
 test-deps: deps
 	@sh .ci/deps test

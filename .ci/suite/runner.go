@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -35,7 +36,11 @@ type timeout struct {
 }
 
 func (r *runner) runPhases(phases []phase) {
-	for _, p := range phases {
+	began := time.Now()
+	for i, p := range phases {
+		if i > 0 { // a run that is killed prints no summary
+			fmt.Fprintf(os.Stderr, "== %s, after %v\n", p.name, time.Since(began).Round(time.Second))
+		}
 		start, slots := time.Now(), make(chan struct{}, p.width)
 		var running sync.WaitGroup
 		for _, j := range p.jobs {

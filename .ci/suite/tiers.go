@@ -36,6 +36,7 @@ var (
 	longest = []string{
 		"shard", "engine/rocks", "shard/sim", "shard/sim/serversim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/copies/transfer",
 		nodeTests + "/protocol", nodeTests + "/restart", e2e + "/faults", e2e + "/keymoves", "perf/scenario", "conf",
+		"shard/damagetest", "shard/redisserver", nodeTests + "/memory", "shard/internal/storage/recovery", e2e + "/shell",
 	}
 
 	// shared packages start no goroutine, but their objects are handed between goroutines.
