@@ -83,7 +83,8 @@ func TestApplicationOutside(t *testing.T) {
 	}
 	env := []string{
 		"HOME=" + filepath.Join(dir, "home"), "XDG_CONFIG_HOME=", "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=https:file",
-		"GOCACHE=" + cache, "GOMODCACHE=" + filepath.Join(dir, "modules"), "GOFLAGS=-mod=mod -modcacherw -trimpath", "GOWORK=off",
+		"GOCACHE=" + cache, "GOMODCACHE=" + filepath.Join(dir, "modules"), "GOWORK=off",
+		"GOFLAGS=-mod=mod -modcacherw " + testenv.SeparateBuildFlags,
 		"GOPROXY=direct", "GONOSUMDB=127.0.0.1", "CGO_ENABLED=0",
 	}
 

@@ -55,8 +55,7 @@ func TestToolsFromTheReadme(t *testing.T) {
 	replace := strings.NewReplacer("HOST/PATH", address, "VERSION", git("rev-parse", "HEAD")).Replace(lines[2])
 	write("app/go.mod", "module app\n\ngo 1.26.0\n\n"+lines[1]+"\n"+replace+"\n")
 
-	// A module cache of its own, which goes with the test, filled from the usual one. With
-	// -trimpath its location does not matter to the build cache.
+	// A module cache of its own, which goes with the test, filled from the usual one.
 	cache, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +67,7 @@ func TestToolsFromTheReadme(t *testing.T) {
 		cmd.Dir = filepath.Join(dir, "app")
 		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+filepath.Join(dir, "gitconfig"), "GOPRIVATE=git.example", "GOSUMDB=off",
 			"GOMODCACHE="+filepath.Join(dir, "modules"), "GOPROXY=file://"+filepath.Join(usual, "cache", "download")+","+proxies,
-			"GOFLAGS=-modcacherw -trimpath", "GOBIN="+bin, "CGO_ENABLED=0")
+			"GOFLAGS=-modcacherw "+testenv.SeparateBuildFlags, "GOBIN="+bin, "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
 		}
@@ -84,10 +83,9 @@ func TestToolsFromTheReadme(t *testing.T) {
 
 func TestClientBuildsWithoutCgo(t *testing.T) {
 	testenv.Integration(t)
-	// With -trimpath, to share the build cache with TestToolsFromTheReadme.
-	cmd := exec.Command("go", "build", "-trimpath", "./clientlib/...", "./conf/onebox", "./netcore/proto", "./perf/pegasus-bench")
+	cmd := exec.Command("go", "build", "./clientlib/...", "./conf/onebox", "./netcore/proto", "./perf/pegasus-bench")
 	cmd.Dir = root(t)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false "+testenv.SeparateBuildFlags)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("clientlib without cgo: %v\n%s", err, out)
 	}
