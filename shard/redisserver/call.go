@@ -42,6 +42,9 @@ type Call struct {
 	// isOvertaken is set when a later write to its key may have been executed. A write is then not
 	// retried, because it would undo that one.
 	isOvertaken bool
+	// keepsToHashKey is true if later requests were ordered by a layout in which the call could use
+	// only its own hash key. They may have been executed, so the call must not reach their keys.
+	keepsToHashKey bool
 	// isExclusive is true if the call has called Order.BeginExclusive.
 	isExclusive bool
 	// isFollowUp is set when convertReply continues the call with another request. Such a request
@@ -458,8 +461,12 @@ func (l *callList) finish(call *Call, text []byte) {
 		return
 	}
 	call.retry.releaseID() // a further request is another write
-	if redis.NeedsCrossTag(text) && l.resendAcrossTags(call) {
-		return
+	if redis.NeedsCrossTag(text) {
+		if call.keepsToHashKey {
+			text = []byte(tableReplacedReply)
+		} else if l.resendAcrossTags(call) {
+			return
+		}
 	}
 	if call.convertReply != nil {
 		var done bool

@@ -64,6 +64,9 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 	if !l.resetWriteID(call) || (layout.Spread || layout.Single) && !l.rejoinParts(call) {
 		return false
 	}
+	if !call.layout.Spread && !call.layout.Single && c.replies.size() > 1 {
+		call.keepsToHashKey = true
+	}
 	call.layout = layout
 	c.order.Rebuilt()
 	if call.Code == proto.CodeGet {
@@ -78,6 +81,8 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 		return false
 	}
 	switch at, cmd := placeAll(layout, req.Commands); {
+	case at.Spread && layout.Spread && call.keepsToHashKey && (req.Together || cmd.MayUseAnyKey(cmd.words)):
+		l.finish(call, []byte(tableReplacedReply))
 	case !at.Spread, layout.Spread:
 		req.HashKey, req.CrossTag = at.Hash, at.Spread
 		if at.Spread {

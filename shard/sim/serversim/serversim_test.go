@@ -52,6 +52,13 @@ func (c *campaign) run(t *testing.T, seed uint64) {
 	c.seeds, c.simulated = c.seeds+1, c.simulated+r.Simulated
 }
 
+// The seed pipelines a script with undeclared keys and a GET of one, while their table changes
+// from the layout none to spread.
+func TestNoCommandOvertakesAScriptAtALayoutChange(t *testing.T) {
+	var c campaign
+	c.run(t, 5465)
+}
+
 func TestFixedSeeds(t *testing.T) {
 	var c campaign
 	for seed := range uint64(30) {
