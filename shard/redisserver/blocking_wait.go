@@ -285,7 +285,7 @@ func (b *blockedCommand) sendAttempt() {
 		req.Commands = resp.AppendCommand(nil, b.attemptFor(keys)...)
 	}
 	if b.layout.Spread {
-		at, _ := placeAll(b.layout, req.Commands)
+		at, _, _ := placeAll(b.layout, req.Commands)
 		req.CrossTag = at.Spread
 	}
 	b.attemptIsCrossTag = req.CrossTag

@@ -149,7 +149,7 @@ func (h *catalogHost) execute(r *loggedRequest, g proto.GPID) (proto.ErrCode, []
 		return proto.ErrObjectNotFound, nil
 	}
 	layout := keystore.LayoutNamed(table.layout)
-	at, _ := placeAll(layout, r.Commands)
+	at, _, _ := placeAll(layout, r.Commands)
 	if at.Spread && !r.CrossTag && !layout.Spread {
 		return proto.ErrOK, valueResult([]byte(errorLine(redis.CrossSlot)))
 	}

@@ -18,8 +18,8 @@ import (
 const tableReplacedReply = "-TRYAGAIN the table was replaced while the command ran\r\n"
 
 // placeAll locates the keys of encoded commands that the connection has accepted before. It also
-// returns the last command.
-func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, last command) {
+// returns the last command, and whether any of them may use keys that it does not name.
+func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, last command, anyKey bool) {
 	all.Hash = layout.HashKey(nil)
 	parser := resp.Parser{MaxBytes: len(commands)}
 	for len(commands) > 0 {
@@ -35,10 +35,11 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 		if all.Keys == 0 && last.placement.Keys > 0 {
 			all.Hash = bytes.Clone(last.placement.Hash)
 		}
+		anyKey = anyKey || last.MayUseAnyKey(last.words)
 		all.Keys += last.placement.Keys
 		all.Spread = all.Spread || !last.placement.Within(all.Hash)
 	}
-	return all, last
+	return all, last, anyKey
 }
 
 // adaptToLayout adapts a call to the new layout of its table. It returns false if the call has
@@ -80,8 +81,9 @@ func (l *callList) adaptToLayout(call *Call, layout keystore.Layout) bool {
 		l.finish(call, errorText(proto.ErrInvalidData))
 		return false
 	}
-	switch at, cmd := placeAll(layout, req.Commands); {
-	case at.Spread && layout.Spread && call.keepsToHashKey && (req.Together || cmd.MayUseAnyKey(cmd.words)):
+	switch at, cmd, anyKey := placeAll(layout, req.Commands); {
+	case anyKey && call.keepsToHashKey && (layout.Single || layout.Spread && at.Spread):
+		// No primary would stop it at a key of another hash tag.
 		l.finish(call, []byte(tableReplacedReply))
 	case !at.Spread, layout.Spread:
 		req.HashKey, req.CrossTag = at.Hash, at.Spread
@@ -161,7 +163,7 @@ func (c *Call) words() [][]byte {
 	}
 	var req proto.RedisRequest
 	_ = req.DecodeArgs(c.Args) // the connection has encoded it
-	_, cmd := placeAll(c.layout, req.Commands)
+	_, cmd, _ := placeAll(c.layout, req.Commands)
 	return cmd.words
 }
 
@@ -171,7 +173,7 @@ func (t *transaction) adaptToLayout(layout keystore.Layout) {
 	if t.layout == layout {
 		return
 	}
-	at, _ := placeAll(layout, slices.Concat(t.commands.chunks...))
+	at, _, _ := placeAll(layout, slices.Concat(t.commands.chunks...))
 	t.layout, t.hashKey, t.isAborted = layout, nil, t.isAborted || at.Spread && !layout.Spread
 	t.request = order.Request{CrossTag: at.Spread, AnyKey: t.request.AnyKey || at.Spread}
 	if at.Keys > 0 {
