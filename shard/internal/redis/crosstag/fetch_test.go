@@ -198,3 +198,40 @@ func TestCommandsOnTheWholeTable(t *testing.T) {
 		t.Errorf("FLUSHDB: got %.200q after %d round trips", got, r.rounds)
 	}
 }
+
+// The time limit passes during each run off the loop in turn, and during the wait for the locks.
+func TestTimeLimitStopsARunAtItsNextRead(t *testing.T) {
+	const limit = time.Hour
+	r := newPatientRig(t)
+	r.do("RPUSH ids" + numbered("%d", 400))
+	commands := encode("SET first 1", "SORT ids"+numbered("GET {w}%d:*", 100))
+	var x *Transaction
+	r.afterRound = func(current *Transaction) bool {
+		if x = current; r.rounds == 1 {
+			r.advance(2 * limit)
+		}
+		return true
+	}
+	for late := 1; ; late++ {
+		var stopped *attempt
+		runs, misses := 0, 0
+		r.beforeRun = func() {
+			if a := x.attempt; a != nil && a.misses > minGuesses {
+				if runs++; runs == late {
+					stopped, misses = a, a.misses
+					r.advance(limit)
+				}
+			}
+		}
+		got := r.run(commands, true)
+		if stopped == nil {
+			if late < 3 || !strings.HasPrefix(got, "*2\r\n+OK\r\n*40000\r\n") {
+				t.Errorf("got %.100q after %d long runs", got, runs)
+			}
+			return
+		}
+		if got != string(errorReply(tooSlowError)) || stopped.misses != misses || r.direct("EXISTS first") != ":0\r\n" {
+			t.Fatalf("run %d: got %.100q after %d further misses", late, got, stopped.misses-misses)
+		}
+	}
+}

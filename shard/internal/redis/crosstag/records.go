@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"sync/atomic"
 	"unsafe"
 
 	"pegasus/consensus/txn"
@@ -30,6 +31,8 @@ type recordCache struct {
 	// fetch answers a query by calling load, or returns why it cannot. NotFound stands for an empty
 	// answer that is not cached.
 	fetch func(query) (engine.Outcome, error)
+	// overdue, unless nil, is set by the loop at the time limit. Every read fails from then on.
+	overdue *atomic.Bool
 
 	points map[string][]byte // nil: the record is absent
 	// The spans of each hash key are in order and disjoint.
@@ -208,10 +211,16 @@ func (r *recordCache) get(key []byte) (value []byte, known bool) {
 	return nil, s != nil && s.valueOf(key) == nil
 }
 
+func (r *recordCache) isOverdue() bool { return r.overdue != nil && r.overdue.Load() }
+
 // MultiGet implements engine.Reader.
 func (r *recordCache) MultiGet(b *engine.GetBatch, _ engine.Tier) {
 	r.cost += queryCost * b.Len()
 	for i := range b.Len() {
+		if r.isOverdue() {
+			b.SetOutcome(i, engine.Failed, errTooSlow)
+			continue
+		}
 		value, known := r.get(b.Key(i))
 		if !known {
 			if outcome, err := r.fetch(query{lower: b.Key(i)}); outcome != engine.Found {
@@ -246,6 +255,9 @@ func (it *iterator) Close() {}
 
 // Next fetches only if it has no row yet, because its caller may need no more.
 func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, _ engine.Outcome, _ error) {
+	if it.isOverdue() {
+		return false, engine.Failed, errTooSlow
+	}
 	q := &it.remaining
 	q.keysOnly, q.rowLimit, q.byteLimit = l.KeysOnly, min(cmp.Or(l.MaxRows, maxRows), maxRows), min(cmp.Or(l.MaxBytes, maxRoundBytes), maxRoundBytes)
 	for rows.Reset(); bytes.Compare(q.lower, q.upper) < 0; {

@@ -40,7 +40,8 @@ type rig struct {
 	memoryLimit   int // 0: no limit
 	workers       *fairshare.Workers
 	account       *fairshare.Account
-	timers        []func()
+	timers        []timer
+	beforeRun     func() // beforeRun, unless nil, precedes all work off the loop.
 	droppedExpiry uint32 // engine.Upkeep.DroppedExpiry
 	tracker       proto.Tracker
 	afterRound    func(*Transaction) (goOn bool)
@@ -87,9 +88,33 @@ func (r *rig) FreshEnv() *rrdb.Env    { return &r.envs[0] }
 func (r *rig) Now() int64             { return r.clock }
 func (r *rig) Reserve(bytes int) bool { return r.memoryLimit == 0 || bytes <= r.memoryLimit }
 
-func (r *rig) After(_ time.Duration, fn func()) { r.timers = append(r.timers, fn) }
+type timer struct {
+	at int64
+	fn func()
+}
+
+func (r *rig) After(d time.Duration, fn func()) {
+	r.timers = append(r.timers, timer{r.clock + int64(d), fn})
+}
+
+// advance moves the clock, and runs the timers that are due.
+func (r *rig) advance(d time.Duration) {
+	r.clock += int64(d)
+	pending := r.timers
+	r.timers = nil
+	for _, t := range pending {
+		if t.at <= r.clock {
+			t.fn()
+		} else {
+			r.timers = append(r.timers, t)
+		}
+	}
+}
 
 func (r *rig) Run(_ bool, work, done func()) {
+	if r.beforeRun != nil {
+		r.beforeRun()
+	}
 	work()
 	done()
 }
@@ -149,12 +174,13 @@ func (r *rig) attempt(x *Transaction) (parts []txn.Part, again bool) {
 		if r.afterRound != nil && !r.afterRound(x) {
 			return nil, false
 		}
-		x.Evaluate(parts, func(added ...txn.Part) { parts = append(parts, added...) })
+		evaluated := false
+		x.Evaluate(parts, func(added ...txn.Part) { parts, evaluated = append(parts, added...), true })
+		for !evaluated && len(r.timers) > 0 {
+			r.advance(workerCheckInterval)
+		}
 		if parts[0].Stale {
 			return nil, true
-		}
-		for ; len(r.timers) > 0; r.timers = r.timers[1:] {
-			r.timers[0]()
 		}
 		more = slices.ContainsFunc(parts, func(part txn.Part) bool { return len(part.More) > 0 })
 	}
@@ -178,7 +204,7 @@ func (r *rig) work(i int32) *redis.Work {
 
 func (r *rig) read(parts []txn.Part) {
 	r.rounds++
-	r.clock += int64(r.roundTime)
+	r.advance(r.roundTime)
 	for i := range parts {
 		part := &parts[i]
 		part.Result, part.Locks, part.MoreLocks = nil, append(part.Locks, part.MoreLocks...), nil

@@ -2,6 +2,7 @@ package crosstag
 
 import (
 	"cmp"
+	"sync/atomic"
 	"time"
 
 	"pegasus/consensus/txn"
@@ -23,16 +24,18 @@ const (
 	// From so many round trips or misses on, a slow request, and not a busy server, is taken for
 	// the cause of a long evaluation.
 	slowRequestRounds = 64
-	slowRequestMisses = 100_000
+	slowRequestMisses = minGuesses
 )
 
 const (
 	errorAdvice   = "; it had no effect. Give its keys one hash tag, or use a table with redis.layout=single"
 	tooLargeError = "ERR a request across hash tags may have 32 MiB and 200000 tags, read 96 MiB and write 32 MiB, " +
 		"within limits.max_frame and half of limits.max_outbound for each partition" + errorAdvice
-	tooSlowError   = "ERR the request has read from other partitions for more than 3 seconds and was stopped" + errorAdvice
+	tooSlowError   = "ERR " + string(errTooSlow)
 	clockSkewError = "ERR the clock of a server is too far ahead for a request across hash tags in an archived table; it had no effect"
 )
+
+const errTooSlow keystore.LimitError = "the request has read from other partitions for more than 3 seconds and was stopped" + errorAdvice
 
 // maxLoopBytes is the size of a request and its records up to which they are handled on the loop.
 const maxLoopBytes = 48 << 10
@@ -93,7 +96,7 @@ type attempt struct {
 	hasFurtherLocks         bool
 	worker                  *fairshare.Job // worker is nil unless the attempt has or awaits one.
 
-	beganAt      int64 // beganAt is a Host.Now value.
+	beganAt      int64 // beganAt is the Host.Now value when it got the locks of Divide.
 	rounds       int   // rounds counts the rounds of results that it has received.
 	fetchedBytes int   // fetchedBytes is the total size of those results.
 	// The remaining fields combine the headers of those results: participantMillis is their latest
@@ -148,7 +151,7 @@ func (t *Transaction) runOffLoop(a *attempt, work, then func()) {
 // Divide implements txn.Transaction.
 func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	t.Cancel()
-	a := &attempt{evaluation: evaluation{request: &t.Request, mayWrite: t.Write, hasWorkerLimit: t.Workers != nil}, beganAt: t.Host.Now()}
+	a := &attempt{evaluation: evaluation{request: &t.Request, mayWrite: t.Write, hasWorkerLimit: t.Workers != nil}}
 	t.attempt, t.Result = a, Result{}
 	undeclared := t.undeclared
 	undeclared.table = undeclared.table || t.lockingAttempts >= maxLockingAttempts
@@ -168,7 +171,9 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func(added ...txn.Part)) {
 		done()
 		return
 	}
-	a.rounds++
+	if a.rounds++; a.rounds == 1 {
+		a.beganAt = t.Host.Now()
+	}
 	answered := a.receiveResults(parts)
 	if reply := t.earlyReply(a); reply != nil {
 		t.replyWithoutEffect(reply)
@@ -217,6 +222,12 @@ func (t *Transaction) continueOffLoop(a *attempt, finishRound func()) {
 			}
 		})
 		return
+	}
+	if a.readsMuch() && a.cache.overdue == nil {
+		// One run can outlast the request's timeout, after which the port would repeat the request.
+		overdue := new(atomic.Bool) // the timer must not keep the records in memory
+		a.cache.overdue = overdue
+		t.Host.After(t.readTimeLeft(a), func() { overdue.Store(true) })
 	}
 	t.runOffLoop(a, a.resume, func() {
 		if a.needsWorker {
@@ -279,9 +290,16 @@ func (t *Transaction) earlyReply(a *attempt) []byte {
 	return w.B
 }
 
+func (a *attempt) readsMuch() bool {
+	return a.rounds > slowRequestRounds || a.misses > slowRequestMisses
+}
+
+func (t *Transaction) readTimeLeft(a *attempt) time.Duration {
+	return cmp.Or(a.env.ScriptTime, timelimit.Default().Script) - time.Duration(t.Host.Now()-a.beganAt)
+}
+
 func (t *Transaction) isTooSlow(a *attempt) bool {
-	readsMuch := a.rounds > slowRequestRounds || a.misses > slowRequestMisses
-	return readsMuch && time.Duration(t.Host.Now()-a.beganAt) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script)
+	return a.cache.isOverdue() || a.readsMuch() && t.readTimeLeft(a) < 0
 }
 
 // replyWithoutEffect gives the transaction a reply and no effect.
