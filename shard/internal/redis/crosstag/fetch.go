@@ -27,8 +27,9 @@ const (
 	// maxIdleCost ends a guessing run that works without a new miss, because it may never end.
 	maxIdleCost = 3 * scriptPollCost
 	// One with endless misses ends at guessGrowth times those of the earlier runs, but at least
-	// minGuesses, or when their keys have maxGuessBytes.
+	// minGuesses. maxGuesses and maxGuessBytes, for their keys, keep a round trip short.
 	minGuesses    = 4096
+	maxGuesses    = 1 << 16
 	guessGrowth   = 8
 	maxGuessBytes = 8 << 20
 )
@@ -164,7 +165,8 @@ func (e *evaluation) pollScript() (stop bool) {
 // for a range of a key that exists, which would contradict the key's head.
 func (e *evaluation) guess(s *share, q query) (engine.Outcome, error) {
 	if e.guesses == nil {
-		e.guesses = &guesses{records: map[string]bool{}, keys: map[string]bool{}, maxMisses: max(minGuesses, guessGrowth*e.misses)}
+		limit := min(max(minGuesses, guessGrowth*e.misses), e.misses+maxGuesses)
+		e.guesses = &guesses{records: map[string]bool{}, keys: map[string]bool{}, maxMisses: limit}
 	}
 	g, prefix, isRange := e.guesses, keystore.KeyPrefix(q.lower), q.rowLimit > 0
 	e.work.Guesses++

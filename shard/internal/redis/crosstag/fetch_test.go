@@ -235,3 +235,13 @@ func TestTimeLimitStopsARunAtItsNextRead(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeLimitCoversAllAttempts(t *testing.T) {
+	r := newPatientRig(t)
+	r.makeChain(100)
+	r.roundTime = 25 * time.Second // two attempts exceed the limit of an hour, and one does not
+	r.isTaken = func(txn.Lock) bool { return r.attempts == 0 && r.rounds == 90 }
+	if got := r.run(script(followChain), false); got != string(errorReply(tooSlowError)) || r.attempts != 2 {
+		t.Errorf("got %q after %d attempts", got, r.attempts)
+	}
+}

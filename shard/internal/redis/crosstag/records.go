@@ -80,7 +80,8 @@ func hashKeyOf(raw []byte) []byte {
 // load adds entries, which must stay unchanged. It returns false if they are malformed.
 func (r *recordCache) load(entries []byte) bool {
 	d := varint.Decoder{Rest: entries}
-	for d.More() {
+	var spans, keyOnlySpans []span
+	for d.More() && !r.isOverdue() {
 		switch kind := d.Uint(); kind {
 		case entryPresent, entryAbsent:
 			if r.points == nil {
@@ -93,11 +94,19 @@ func (r *recordCache) load(entries []byte) bool {
 			}
 			r.points[unsafeString(key)] = value
 		case entrySpan:
-			r.loadSpan(&d)
+			switch s, keysOnly := decodeSpan(&d); {
+			case d.Failed:
+			case keysOnly:
+				keyOnlySpans = append(keyOnlySpans, s)
+			default:
+				spans = append(spans, s)
+			}
 		default:
 			d.Fail()
 		}
 	}
+	loadSpans(&r.spans, spans)
+	loadSpans(&r.keyOnlySpans, keyOnlySpans)
 	return !d.Failed
 }
 
@@ -110,19 +119,32 @@ func decodeSpan(d *varint.Decoder) (s span, keysOnly bool) {
 	return s, keysOnly
 }
 
-func (r *recordCache) loadSpan(d *varint.Decoder) {
-	s, keysOnly := decodeSpan(d)
-	set := &r.spans
-	if keysOnly {
-		set = &r.keyOnlySpans
+// loadSpans adds spans in any order to the lists of their hash keys.
+func loadSpans(lists *map[string][]*span, spans []span) {
+	if *lists == nil && len(spans) > 0 {
+		*lists = map[string][]*span{}
 	}
-	if *set == nil {
-		*set = map[string][]*span{}
+	slices.SortFunc(spans, func(a, b span) int { return bytes.Compare(a.lower, b.lower) })
+	for len(spans) > 0 {
+		hash, n := hashKeyOf(spans[0].lower), 1
+		for n < len(spans) && bytes.Equal(hashKeyOf(spans[n].lower), hash) {
+			n++
+		}
+		(*lists)[unsafeString(hash)], spans = mergeSpans((*lists)[string(hash)], spans[:n]), spans[n:]
 	}
-	hash := unsafeString(hashKeyOf(s.lower))
-	if !d.Failed {
-		(*set)[hash] = fillGaps((*set)[hash], s)
+}
+
+// mergeSpans is fillGaps for sorted spans. It moves the list once, and not once for each of them.
+func mergeSpans(list []*span, spans []span) []*span {
+	if len(spans) == 1 {
+		return fillGaps(list, spans[0])
 	}
+	merged := make([]*span, 0, len(list)+len(spans))
+	for _, s := range spans {
+		n := sort.Search(len(list), func(i int) bool { return bytes.Compare(list[i].lower, s.upper) >= 0 })
+		merged, list = fillGaps(append(merged, list[:n]...), s), list[n:]
+	}
+	return append(merged, list...)
 }
 
 // loadTableSpan adds the part of a range that the answers of all partitions cover, unless one of

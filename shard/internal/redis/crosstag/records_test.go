@@ -110,3 +110,36 @@ func readSome(t *testing.T, r *recordCache, q query, random *rand.Rand) (got []s
 	}
 	return got, false
 }
+
+func TestOverlappingSpansAreMergedInAnyOrder(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		key := func(hash byte, n int) []byte { return engine.AppendKey(nil, []byte{hash}, []byte{byte(n)}) }
+		var lists map[string][]*span
+		covered := map[string]bool{}
+		for range 4 {
+			spans := make([]span, random.IntN(8))
+			for i := range spans {
+				hash, from, length := "ab"[random.IntN(2)], random.IntN(40), 1+random.IntN(9)
+				spans[i] = span{lower: key(hash, from), upper: key(hash, from+length)}
+				for n := from; n < from+length; n++ {
+					spans[i].rows, covered[string(key(hash, n))] = append(spans[i].rows, row{key: key(hash, n)}), true
+				}
+			}
+			loadSpans(&lists, spans)
+		}
+		var got []string
+		for _, hash := range []string{"a", "b"} {
+			for _, s := range lists[hash] {
+				for _, r := range s.rows {
+					if spanAt(lists[hash], &query{lower: r.key}) == s {
+						got = append(got, string(r.key))
+					}
+				}
+			}
+		}
+		if want := slices.Sorted(maps.Keys(covered)); !slices.Equal(got, want) {
+			t.Fatalf("seed %d: the spans have %q, want %q", seed, got, want)
+		}
+	}
+}

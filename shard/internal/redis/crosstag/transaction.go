@@ -70,6 +70,9 @@ type Transaction struct {
 	attempt         *attempt
 	undeclared      undeclaredLocks
 	lockingAttempts int // lockingAttempts counts the attempts that have requested further locks.
+	// earlierTime is how long the ended attempts have had their locks. It counts towards the time
+	// limit, which a new attempt would otherwise reach only after the request's deadline.
+	earlierTime time.Duration
 }
 
 // Result is the part of an evaluation that stays at the home.
@@ -110,7 +113,7 @@ type attempt struct {
 // Cancel ends the present attempt.
 func (t *Transaction) Cancel() {
 	if a := t.attempt; a != nil {
-		t.attempt = nil
+		t.attempt, t.earlierTime = nil, t.readTime(a)
 		t.releaseAttempt(a)
 	}
 }
@@ -294,8 +297,15 @@ func (a *attempt) readsMuch() bool {
 	return a.rounds > slowRequestRounds || a.misses > slowRequestMisses
 }
 
+func (t *Transaction) readTime(a *attempt) time.Duration {
+	if a.rounds == 0 {
+		return t.earlierTime
+	}
+	return t.earlierTime + time.Duration(t.Host.Now()-a.beganAt)
+}
+
 func (t *Transaction) readTimeLeft(a *attempt) time.Duration {
-	return cmp.Or(a.env.ScriptTime, timelimit.Default().Script) - time.Duration(t.Host.Now()-a.beganAt)
+	return cmp.Or(a.env.ScriptTime, timelimit.Default().Script) - t.readTime(a)
 }
 
 func (t *Transaction) isTooSlow(a *attempt) bool {
