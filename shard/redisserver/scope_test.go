@@ -296,3 +296,28 @@ func TestCommandThatWasSplitForAFormerLayoutIsAtomic(t *testing.T) {
 		}
 	}
 }
+
+// The old layout lets the GET pass, so the script must not write that key in the new one.
+func TestPipelinedScriptKeepsToItsHashKeyAtALayoutChange(t *testing.T) {
+	t.Parallel()
+	const script = `eval "return redis.call('incr', 'b')" 1 a`
+	for _, old := range []string{noLayout, proto.LayoutSlots} {
+		for pipeline, want := range map[string][]string{
+			script + ";get b": {strings.TrimSpace(tableReplacedReply), "$-1"},
+			script:            {":1"},
+		} {
+			h := newCatalogHost(t, old)
+			h.exchange(script + ";del b") // the first run stores the script
+			h.refuse = func(r *loggedRequest) proto.ErrCode {
+				if r.code != proto.CodeRedisWrite || h.tables["t"].layout != old {
+					return proto.ErrOK
+				}
+				h.After(time.Millisecond, func() { h.setLayout("t", proto.LayoutSingle) })
+				return proto.ErrInvalidState
+			}
+			if got := h.exchange(pipeline); !slices.Equal(got, want) {
+				t.Errorf("%s after the layout %q: got %q, want %q", pipeline, old, got, want)
+			}
+		}
+	}
+}
