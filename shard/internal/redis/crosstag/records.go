@@ -235,6 +235,14 @@ func (r *recordCache) get(key []byte) (value []byte, known bool) {
 
 func (r *recordCache) isOverdue() bool { return r.overdue != nil && r.overdue.Load() }
 
+// unansweredError returns the reason why a fetch has left its query unanswered.
+func (r *recordCache) unansweredError() error {
+	if r.isOverdue() { // load has stopped early
+		return errTooSlow
+	}
+	return errMalformed
+}
+
 // MultiGet implements engine.Reader.
 func (r *recordCache) MultiGet(b *engine.GetBatch, _ engine.Tier) {
 	r.cost += queryCost * b.Len()
@@ -253,7 +261,7 @@ func (r *recordCache) MultiGet(b *engine.GetBatch, _ engine.Tier) {
 		}
 		switch {
 		case !known:
-			b.SetOutcome(i, engine.Failed, errMalformed)
+			b.SetOutcome(i, engine.Failed, r.unansweredError())
 		case value == nil:
 			b.SetOutcome(i, engine.NotFound, nil)
 		default:
@@ -295,7 +303,7 @@ func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, _ e
 				return false, outcome, err
 			}
 			if s = it.coveringSpan(it.hashKey, q); s == nil {
-				return false, engine.Failed, errMalformed
+				return false, engine.Failed, it.unansweredError()
 			}
 		}
 		if !it.appendSpanRows(s, rows) {

@@ -2,10 +2,12 @@ package crosstag
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"pegasus/engine"
@@ -141,5 +143,22 @@ func TestOverlappingSpansAreMergedInAnyOrder(t *testing.T) {
 		if want := slices.Sorted(maps.Keys(covered)); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: the spans have %q, want %q", seed, got, want)
 		}
+	}
+}
+
+func TestTimeLimitDuringAFetchIsNotTakenForAMalformedAnswer(t *testing.T) {
+	r := recordCache{overdue: new(atomic.Bool)}
+	r.fetch = func(query) (engine.Outcome, error) {
+		r.overdue.Store(true)
+		return engine.Found, nil
+	}
+	var gets engine.GetBatch
+	gets.Add(rawKey(1))
+	r.MultiGet(&gets, engine.TierAll)
+	r.overdue.Store(false)
+	it, _ := r.NewIterator(engine.IterOptions{Lower: rawKey(1), Upper: rawKey(2)})
+	_, _, err := it.Next(new(engine.Rows), engine.SliceLimit{})
+	if !errors.Is(gets.Err(0), errTooSlow) || !errors.Is(err, errTooSlow) {
+		t.Errorf("got %v for a record and %v for a range", gets.Err(0), err)
 	}
 }
