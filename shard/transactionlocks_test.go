@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,12 +49,13 @@ func (r *lockRig) redis(p *partition, key, line string) string {
 	return r.run(proto.CodeRedisWrite, p, fixture.RedisArgs(key, strings.Fields(line)...))
 }
 
-func (r *lockRig) step(request txn.Request) (response txn.Response) {
+func (r *lockRig) step(request txn.Request, allowed ...txn.Status) (response txn.Response) {
 	r.t.Helper()
 	request.Hash = uint64(r.other.gpid.Part)
 	seq := r.send(proto.CodeTransactionStep, r.other, request.Append)
 	r.expiry.await(seq)
-	if err := response.Decode(r.replies[seq].Body); err != nil || response.Status != txn.OK {
+	err := response.Decode(r.replies[seq].Body)
+	if err != nil || response.Status != txn.OK && !slices.Contains(allowed, response.Status) {
 		r.t.Fatalf("step %d: %+v, %v", request.Kind, response, err)
 	}
 	return response
@@ -63,11 +65,20 @@ func (r *lockRig) absentHome() int32 { return r.other.gpid.Part ^ 1 }
 
 // prepare leaves an intent on a key of the other partition, and returns a function that aborts it.
 func (r *lockRig) prepare(key string) (abort func()) {
-	r.serial++
-	id, lock := txn.ID{Term: 1, Serial: r.serial}, txn.Lock{Hash: proto.KeyHash([]byte(key)), Write: true}
-	locked := r.step(txn.Request{Kind: txn.KindLock, ID: id, Count: txnPartitions, Home: r.absentHome(), Locks: []txn.Lock{lock}})
-	writes := txnwire.Ops(nil).Append(&txnwire.Op{Kind: txnwire.Put, Key: fixture.RawKey(key, "intent")})
-	r.step(txn.Request{Kind: txn.KindPrepare, ID: id, Token: locked.Token, Payload: writes})
+	return r.prepareWrites(key, txnwire.Ops(nil).Append(&txnwire.Op{Kind: txnwire.Put, Key: fixture.RawKey(key, "intent")}))
+}
+
+// prepareWrites repeats its attempt like a coordinator. A participant releases a lock without an
+// intent as soon as its first query to the absent home fails, which a busy machine lets happen.
+func (r *lockRig) prepareWrites(key string, writes txnwire.Ops) (abort func()) {
+	locks := []txn.Lock{{Hash: proto.KeyHash([]byte(key)), Write: true}}
+	var id txn.ID
+	testenv.Eventually(r.t, "the intent is prepared", func() bool {
+		r.serial++
+		id = txn.ID{Term: 1, Serial: r.serial}
+		locked := r.step(txn.Request{Kind: txn.KindLock, ID: id, Count: txnPartitions, Home: r.absentHome(), Locks: locks})
+		return r.step(txn.Request{Kind: txn.KindPrepare, ID: id, Token: locked.Token, Payload: writes}, txn.Retry).Status == txn.OK
+	})
 	return func() { r.step(txn.Request{Kind: txn.KindAbort, ID: id}) }
 }
 
@@ -141,10 +152,7 @@ func TestReaperGoesAroundALockedKeyAndThenTakesItsTurn(t *testing.T) {
 		r.redis(r.other, key, "xadd "+key+" * f v")
 		r.redis(r.other, key, fmt.Sprint("pexpireat ", key, " ", r.expiry.deadline.UnixMilli()))
 	}
-	lock := txn.Lock{Hash: proto.KeyHash([]byte(r.b)), Write: true}
-	id := txn.ID{Term: 1, Serial: 1}
-	locked := r.step(txn.Request{Kind: txn.KindLock, ID: id, Count: txnPartitions, Home: r.absentHome(), Locks: []txn.Lock{lock}})
-	r.step(txn.Request{Kind: txn.KindPrepare, ID: id, Token: locked.Token})
+	abort := r.prepareWrites(r.b, nil)
 	before := r.stored(r.b)
 	r.expiry.jump(time.Minute)
 	reaped := func(keys []string) {
@@ -161,7 +169,7 @@ func TestReaperGoesAroundALockedKeyAndThenTakesItsTurn(t *testing.T) {
 	if r.stored(r.b) != before || before == 0 {
 		t.Fatalf("the locked key has %d of %d records", r.stored(r.b), before)
 	}
-	r.step(txn.Request{Kind: txn.KindAbort, ID: id})
+	abort()
 	reaped(keys[:1])
 }
 
