@@ -207,7 +207,8 @@ func TestTimeLimitStopsARunAtItsNextRead(t *testing.T) {
 	commands := encode("SET first 1", "SORT ids"+numbered("GET {w}%d:*", 100))
 	var x *Transaction
 	r.afterRound = func(current *Transaction) bool {
-		if x = current; r.rounds == 1 {
+		x = current
+		if r.rounds == 1 {
 			r.advance(2 * limit)
 		}
 		return true
