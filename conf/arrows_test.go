@@ -197,7 +197,7 @@ var arrows = map[string][]string{
 		"clientlib/shelltest", "consensus", "consensus/mutlog", "engine", "engine/mem", "engine/rocks", "engine/rrdb", "engine/redis/keystore", "netcore/...",
 	},
 	"clientlib/e2e/internal/simulated": {"clientlib/...", "conf/onebox", "conf/testcluster", "metasvc", "shard", "shard/sim/simcluster", "netcore/proto", "netcore/testenv/..."},
-	"clientlib/e2e/internal/site":      {"clientlib", "clientlib/admin", "conf", "conf/onebox", "conf/testcluster/...", "netcore/resp", "netcore/testenv"},
+	"clientlib/e2e/internal/site":      {"clientlib", "clientlib/admin", "conf", "conf/onebox", "conf/testcluster/...", "netcore/resp", "netcore/testenv", "netcore/testenv/childprocess"},
 	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis", "engine/redis/keystore", "netcore/..."},
 	"shard/sim/txnsim":                 {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
@@ -247,7 +247,7 @@ var arrows = map[string][]string{
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},
-	"engine/objstore":       {"netcore/resolver", "netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
+	"engine/objstore":       {"netcore/resolver", "netcore/testenv/childprocess", "netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"engine/encryption":     {"netcore/resolver", "netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/rediskey":    {"clientlib", "engine/redis/keystore"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant", "netcore/health/silence"},
@@ -288,11 +288,11 @@ var arrows = map[string][]string{
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
 	"conf/package/hostcheck":  {"conf/internal/machine", "netcore/resolver"},
-	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
+	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv", "netcore/testenv/childprocess"},
 
-	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/heldport"},
+	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/childprocess", "netcore/testenv/heldport"},
 	"perf/counts":   {},
-	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
+	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/...", "netcore/testenv/childprocess"},
 }
 
 // forAll are small packages at the bottom of the import graph, which every package may use.
@@ -403,9 +403,9 @@ func TestImportArrows(t *testing.T) {
 				if !permitted(rule, target) {
 					t.Errorf("%s imports %s; it may import %v", folder, target, rule)
 				}
-				benchmarkPorts := folder == "perf" && target == "netcore/testenv/heldport"
+				startsServers := within(folder, "perf") && (target == "netcore/testenv/heldport" || target == "netcore/testenv/childprocess")
 				for _, f := range forTests {
-					if within(target, f) && !within(folder, f) && !isForTests(folder) && !benchmarkPorts {
+					if within(target, f) && !within(folder, f) && !isForTests(folder) && !startsServers {
 						t.Errorf("%s imports %s, which is for tests", folder, target)
 					}
 				}

@@ -10,9 +10,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
+	"pegasus/netcore/testenv/childprocess"
 	"pegasus/netcore/testenv/heldport"
 )
 
@@ -50,8 +50,7 @@ func StartEtcdGroup(ctx context.Context, dir string, args ...string) (*EtcdGroup
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(peers, ","), "--logger", "zap", "--log-level", "error",
 		}, args...)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		if err := cmd.Start(); err != nil {
+		if err := childprocess.Start(cmd); err != nil {
 			return nil, errors.Join(err, g.Close())
 		}
 		g.members = append(g.members, cmd)
@@ -64,10 +63,12 @@ func StartEtcdGroup(ctx context.Context, dir string, args ...string) (*EtcdGroup
 func (g *EtcdGroup) Leader(ctx context.Context) (*Etcd, error) {
 	client := http.Client{Timeout: versionTimeout}
 	defer client.CloseIdleConnections()
+	var lastErr error
 	for end := time.Now().Add(etcdElection); ctx.Err() == nil && time.Now().Before(end); {
 		for _, address := range g.addresses {
 			resp, err := client.Get("http://" + address + "/metrics")
 			if err != nil {
+				lastErr = err
 				continue
 			}
 			text, _ := io.ReadAll(resp.Body) // a truncated reply is tried again
@@ -78,7 +79,7 @@ func (g *EtcdGroup) Leader(ctx context.Context) (*Etcd, error) {
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	return nil, fmt.Errorf("no member has become the leader: %s", g.members[0])
+	return nil, errors.Join(fmt.Errorf("no member has become the leader: %s", g.members[0]), lastErr)
 }
 
 // Close ends the members.

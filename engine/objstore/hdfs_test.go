@@ -13,11 +13,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // startHDFS starts Hadoop's own small cluster on loopback and returns its name node.
@@ -37,7 +37,7 @@ func startHDFS(t *testing.T) string {
 		testenv.Missing(t, "HDFS", fmt.Sprintf("Maven failed: %v\n%.500s", err, out))
 	}
 	cmd := exec.Command("java", "-cp", filepath.Join(jars, "*"), "Server.java", t.TempDir())
-	cmd.Dir, cmd.SysProcAttr = "testdata/hdfs", &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Dir = "testdata/hdfs"
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func startHDFS(t *testing.T) string {
 	}
 	var said bytes.Buffer
 	cmd.Stderr = &said
-	if err := cmd.Start(); err != nil {
+	if err := childprocess.Start(cmd); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

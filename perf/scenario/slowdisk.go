@@ -8,9 +8,9 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
+	"pegasus/netcore/testenv/childprocess"
 	"pegasus/perf"
 )
 
@@ -44,7 +44,7 @@ func slowDisk(s *session, t *target, delay time.Duration) {
 	defer cancel()
 	tracer := exec.CommandContext(ctx, "strace", "-f", "-qq", "-p", strconv.Itoa(server.PID()),
 		"-e", "trace=fdatasync,fsync", "-e", fmt.Sprintf("inject=fdatasync,fsync:delay_exit=%d", delay.Microseconds()))
-	tracer.Stderr, tracer.SysProcAttr = io.Discard, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	tracer.Stderr = io.Discard
 
 	c := t.config
 	c.Work.Mix, c.Rate, c.Processes = perf.Mix{perf.Put: 1}, slowDiskRate, nil
@@ -59,7 +59,7 @@ func slowDisk(s *session, t *target, delay time.Duration) {
 			l.P90, l.P99 = time.Second, time.Second
 		}
 		if seconds = append(seconds, l); len(seconds) == secondsBefore {
-			return tracer.Start()
+			return childprocess.Start(tracer)
 		}
 		return nil
 	}))

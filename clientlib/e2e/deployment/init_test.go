@@ -22,6 +22,7 @@ import (
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 func TestOutputOfInitServesBehindFirewalls(t *testing.T) {
@@ -171,7 +172,7 @@ func TestDevServerOnIPv6OnlyHost(t *testing.T) {
 	out, err := dev.StdoutPipe()
 	testenv.Must(t, err)
 	dev.Stderr = dev.Stdout
-	testenv.Must(t, dev.Start())
+	testenv.Must(t, childprocess.Start(dev))
 	defer func() { testenv.Must(t, errors.Join(dev.Process.Signal(syscall.SIGTERM), dev.Wait())) }()
 	printed := ""
 	for lines := bufio.NewScanner(out); !strings.Contains(printed, "ready in"); printed += fmt.Sprintln(lines.Text()) {

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // balancerAddress is free because each test has a network of its own.
@@ -61,8 +61,8 @@ func startBalancer(t *testing.T, lab *netlab.Lab, tls bool) *balancer {
 	dir := t.TempDir()
 	lab.Must(os.WriteFile(filepath.Join(dir, "haproxy.cfg"), []byte("global\n    stats socket unix@stats\n"+config), 0o600))
 	cmd := exec.Command(testenv.Program(t, "haproxy"), "-db", "-dW", "-f", "haproxy.cfg") // -dW: warnings are errors
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	lab.Must(cmd.Start())
+	cmd.Dir, cmd.Stderr = dir, t.Output()
+	lab.Must(childprocess.Start(cmd))
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()

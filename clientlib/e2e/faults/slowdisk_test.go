@@ -11,6 +11,7 @@ import (
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // delaySyncs adds 300 ms to every sync of a server until end is called or the test ends.
@@ -18,8 +19,7 @@ func (w *world) delaySyncs(server string) (end func()) {
 	w.t.Helper()
 	tracer := exec.Command("strace", "-f", "-qq", "-p", strconv.Itoa(w.Named(server).PID()),
 		"-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:delay_exit=300000")
-	tracer.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	w.Must(tracer.Start())
+	w.Must(childprocess.Start(tracer))
 	end = sync.OnceFunc(func() {
 		_ = tracer.Process.Signal(syscall.SIGTERM) // it has ended already if the server has
 		_ = tracer.Wait()

@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // operator handles a cluster with one meta server, including its files and processes.
@@ -70,7 +71,7 @@ func (o *operator) launch(n *onebox.Node) (kill func()) {
 	o.Cluster.Must(err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	o.Cluster.Must(cmd.Start())
+	o.Cluster.Must(childprocess.Start(cmd))
 	kill = func() {
 		_ = cmd.Process.Kill() // both fail if it has ended
 		_ = cmd.Wait()

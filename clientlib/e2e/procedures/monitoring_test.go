@@ -5,12 +5,12 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/site"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // The workstation runs a real Prometheus. Grafana is replaced by the queries of its dashboard.
@@ -39,8 +39,7 @@ func TestPrometheusScrapesEveryServer(t *testing.T) {
 		s.Write(dir+"/prometheus.yml", regexp.MustCompile(`job_name: .*`).ReplaceAllString(config, "${0}"+lines))
 
 		prometheus := exec.Command(program, "--config.file="+dir+"/prometheus.yml", "--storage.tsdb.path="+t.TempDir(), "--web.listen-address=127.0.0.1:9090")
-		prometheus.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		testenv.Must(t, prometheus.Start())
+		testenv.Must(t, childprocess.Start(prometheus))
 		t.Cleanup(func() { netlab.Kill(prometheus) })
 		const api = "curl -fsS http://127.0.0.1:9090/api/v1/"
 		s.Await(api+"query --data-urlencode 'query=sum(up)'", `,"6"\]`)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // Family says which IP versions machines have.
@@ -66,8 +67,8 @@ func NewMachines(t testing.TB, n int, family Family) (machines []*Machine) {
 
 func newMachine(t testing.TB, i int, family Family) *Machine {
 	holder := exec.Command("sleep", "infinity")
-	holder.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Cloneflags: syscall.CLONE_NEWNET}
-	testenv.Must(t, holder.Start())
+	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	testenv.Must(t, childprocess.Start(holder))
 	t.Cleanup(func() { Kill(holder) })
 	m := &Machine{Name: fmt.Sprint("db", i), t: t, space: strconv.Itoa(holder.Process.Pid)}
 	ipCommands(t, exec.Command, "link add "+m.Name+" type veth peer name eth0 netns "+m.space, "link set "+m.Name+" up")

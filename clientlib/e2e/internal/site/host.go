@@ -17,6 +17,7 @@ import (
 	"pegasus/conf/testcluster"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/childprocess"
 )
 
 // Role is a kind of server.
@@ -233,7 +234,7 @@ func (h *Host) start(r Role) error {
 	cmd := h.Machine.Command(h.Path(programs+"/pegasus-"+string(r)), "--config", h.Config(r))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(append(os.Environ(), testcluster.LongLimits), h.site.Env...)
-	if err := cmd.Start(); err != nil {
+	if err := childprocess.Start(cmd); err != nil {
 		return err
 	}
 	p := &server{cmd.Process, make(chan struct{})}
