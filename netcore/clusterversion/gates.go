@@ -48,6 +48,8 @@ const (
 	// MetaMembership gates the list of meta servers that clients learn and replica servers store.
 	// Without it, restart clients after a change of the meta group, and keep `metas` up to date.
 	MetaMembership = v8
+	// LocalReads gates the table setting `replica.local_reads`, and the read leases of secondaries.
+	LocalReads = v8
 )
 
 // Storage and administration.

@@ -11,7 +11,8 @@ import (
 // A peer frame carries many: its body is one version byte and then messages until the end.
 //
 //	 0  1  type
-//	 1  1  flags: 1 the receiver learns, 2 a configuration follows, 4 a checksum follows, 8 trusted
+//	 1  1  flags: 1 the receiver learns, 2 a configuration follows, 4 a checksum follows, 8 trusted,
+//	       16 read leases
 //	 2  2  number of secondaries in the configuration
 //	 4  4  length of the batch
 //	 8  8  app id, partition index
@@ -46,7 +47,8 @@ const (
 	replHasConfig   = 2
 	replHasChecksum = 4
 	replTrusted     = 8
-	replFlags       = replLearner | replHasConfig | replHasChecksum | replTrusted
+	replReadLeases  = 16
+	replFlags       = replLearner | replHasConfig | replHasChecksum | replTrusted | replReadLeases
 	nodeIDLen       = len(NodeID{})
 )
 
@@ -105,6 +107,18 @@ const (
 	// It precedes every later prepare. Batch is the IntegrityOrder, which the meta leader gives only
 	// if all members know this message.
 	ReplCheck ReplType = 18
+	// ReplReadLeaseRequest, secondary to primary, needs cluster version 8 like the following types.
+	// Term is the ID of the lease, Timestamp the sender's monotonic clock, and Batch its usage.
+	ReplReadLeaseRequest ReplType = 19
+	// ReplReadLeaseGrant answers it. Timestamp is the end of the lease on the holder's clock, Decree
+	// the last prepared one, and Batch the terms.
+	ReplReadLeaseGrant ReplType = 20
+	// ReplReadLeaseRevoke, primary to secondary: give up the lease with the ID Term.
+	ReplReadLeaseRevoke ReplType = 21
+	// ReplReadLeaseRelease, to a primary: the lease with the ID Term will never be used again.
+	ReplReadLeaseRelease ReplType = 22
+	// ReplReadLeasesEnded, primary to member: no read lease of Ballot runs or will be granted.
+	ReplReadLeasesEnded ReplType = 23
 )
 
 var replTypeNames = [...]string{
@@ -112,7 +126,9 @@ var replTypeNames = [...]string{
 	ReplPong: "Pong", ReplRefuse: "Refuse", ReplLearnInvite: "LearnInvite", ReplLearnRequest: "LearnRequest",
 	ReplLearnData: "LearnData", ReplLearnAck: "LearnAck", ReplLearnCheckpoint: "LearnCheckpoint", ReplAbsent: "Absent",
 	ReplArchived: "Archived", ReplDuplicated: "Duplicated", ReplSplit: "Split", ReplSplitDone: "SplitDone",
-	ReplCheck: "Check",
+	ReplCheck: "Check", ReplReadLeaseRequest: "ReadLeaseRequest", ReplReadLeaseGrant: "ReadLeaseGrant",
+	ReplReadLeaseRevoke: "ReadLeaseRevoke", ReplReadLeaseRelease: "ReadLeaseRelease",
+	ReplReadLeasesEnded: "ReadLeasesEnded",
 }
 
 // String names the type.
@@ -143,6 +159,8 @@ type ReplMessage struct {
 	HasChecksum bool
 	// Trusted, in a pong with a checksum, says that the sender is known not to be rolled back.
 	Trusted bool
+	// ReadLeases, in a ping, says that the primary may grant read leases. The pong repeats it.
+	ReadLeases bool
 	// Digest is that of Batch, as far as a ReplJoiner has computed it. It is not sent.
 	Digest BatchDigest
 }
@@ -175,6 +193,9 @@ func appendReplHeader(dst []byte, m *ReplMessage) []byte {
 	}
 	if m.Trusted {
 		flags |= replTrusted
+	}
+	if m.ReadLeases {
+		flags |= replReadLeases
 	}
 	if m.Primary.IsZero() {
 		secondaries = nil
@@ -234,6 +255,7 @@ func ParseReplMessage(in []byte, m *ReplMessage) (n int, err error) {
 		Timestamp:   int64(binary.LittleEndian.Uint64(in[40:])),
 		Term:        binary.LittleEndian.Uint64(in[48:]),
 		Secondaries: m.Secondaries[:0],
+		ReadLeases:  flags&replReadLeases != 0,
 	}
 	if m.HasChecksum {
 		m.Checksum = ParseHistoryChecksum([HistoryChecksumLen]byte(in[ReplHeaderLen:]))

@@ -20,6 +20,9 @@ type Request struct {
 	GPID      GPID
 	Hash      uint64 // client_partition_hash
 	Seq       uint64 // thrift seqid (sign-extended i32) or native message id
+	// Local asks a secondary for a linearizable answer to a read. If it cannot give one, it refuses
+	// with ErrInvalidState, and the sender asks the primary. A primary ignores it.
+	Local bool
 	// Relayed is set when another server has passed the request on. It is not passed on once more.
 	Relayed bool
 	// Target, unless nil, is the server that a relayed request is for, which its sender cannot

@@ -41,7 +41,7 @@ func ParseTHFT(in []byte, maxFrame int, req *Request) (n, need int, err error) {
 }
 
 // parseTHFT0 reads: 8 header length (48), 12 header crc, 16 body length, 20 body crc (neither crc is ever checked),
-// 24 app id, 28 partition index, 32 timeout in ms, 36 thread hash (unused here), 40 partition hash.
+// 24 app id, 28 partition index, 32 timeout in ms, 36 thread hash (see MarkLocalRead), 40 partition hash.
 func parseTHFT0(in []byte, maxFrame int, req *Request) (n, need int, err error) {
 	if len(in) >= 12 && binary.BigEndian.Uint32(in[8:]) != thft0HeaderLen {
 		return 0, 0, ErrBadHeaderLength
@@ -64,6 +64,7 @@ func parseTHFT0(in []byte, maxFrame int, req *Request) (n, need int, err error) 
 		Hash:      binary.BigEndian.Uint64(in[40:]),
 		Relayed:   string(in[thft0CRC:thft0CRC+4]) == relayedMark,
 	}
+	req.Local = int32(binary.BigEndian.Uint32(in[thft0ThreadHash:])) == ^threadHash(req.GPID)
 	end := n
 	if string(in[thft0CRC:thft0CRC+4]) == detourMark {
 		if end -= len(NodeID{}); end < thft0HeaderLen {
@@ -197,6 +198,16 @@ const (
 	relayedMark  = magicPeer
 	detourMark   = "PGSD"
 )
+
+// thft0ThreadHash is the offset of the thread hash, whose complement stands for Request.Local.
+const thft0ThreadHash = 36
+
+// MarkLocalRead sets Request.Local in the frame that AppendRequest began at mark. Call it once. It
+// needs a table with EnvLocalReads.
+func MarkLocalRead(dst []byte, mark int) {
+	field := dst[mark+thft0ThreadHash:]
+	binary.BigEndian.PutUint32(field, ^binary.BigEndian.Uint32(field))
+}
 
 // FinishRelayed is FinishRequest for a request that a server passes on. See Request.Relayed and
 // Request.User.
