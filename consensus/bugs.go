@@ -231,6 +231,22 @@ const (
 	StallAccuses     // a node with a slow disk accuses nobody
 	CopyUnverified   // a store is verified before it is copied
 
+	// Of read leases.
+	ReadAfterReadLease     // a secondary answers reads only during its read lease
+	ReadLeaseFromReceipt   // a read lease counts from the request
+	ReadLeaseTrustsClocks  // the primary allows for a slower clock of the holder
+	ReadLeaseOfOtherID     // a grant counts only for the ID that was not released
+	ReadLeaseAcrossBallots // a read lease ends with its ballot
+	ReadLeaseWhileBehind   // its holder has had all that the primary had prepared
+	GrantWithoutLease      // a read lease ends before the primary's own leases
+	GrantUnannounced       // every member expects read leases before the first grant
+	GrantWhileAsking       // no read lease is granted while a change may happen
+	AskDuringReadLease     // a change is asked for when all read leases have ended
+	ReleaseAnyReadLease    // a release ends only the lease with its ID
+	ForgetOwnReadLeases    // a primary's read leases outlive a change that meta made
+	ReleaseEndsReadLeases  // a successor waits for its predecessor's read leases
+	SplitDuringReadLease   // a split is marked when all read leases have ended
+
 	NumBugs
 )
 
@@ -431,6 +447,20 @@ var bugNames = [NumBugs]string{
 	"stall-untold",
 	"stall-accuses",
 	"copy-unverified",
+	"read-after-read-lease",
+	"read-lease-from-receipt",
+	"read-lease-trusts-clocks",
+	"read-lease-of-other-id",
+	"read-lease-across-ballots",
+	"read-lease-while-behind",
+	"grant-without-lease",
+	"grant-unannounced",
+	"grant-while-asking",
+	"ask-during-read-lease",
+	"release-any-read-lease",
+	"forget-own-read-leases",
+	"release-ends-read-leases",
+	"split-during-read-lease",
 }
 
 // String is the bug's name on command lines.

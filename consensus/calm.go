@@ -10,7 +10,7 @@ import "math"
 // leases is another number than at its last tick. It never is before the first tick after another step, which may have made somebody its
 // primary who has been silent for long, or after SetMembers brought other numbers.
 func (r *Replica) Calm() bool {
-	if r.unticked || r.ask.asked || r.ask.bump || r.ask.outdated || r.ask.accuseAt != 0 || r.mayBeAlone() || r.follower.accused {
+	if r.unticked || r.ask.asked || r.ask.wanted || r.ask.bump || r.ask.outdated || r.ask.accuseAt != 0 || r.mayBeAlone() || r.follower.accused {
 		return false
 	}
 	switch r.role {

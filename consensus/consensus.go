@@ -111,6 +111,17 @@ const (
 	EventLineageDurable
 	// EventUndecidedSaved answers Effects.SaveUndecided: the mutations are durable, or Failed.
 	EventUndecidedSaved
+	// EventOfferReadLeases: the primary may grant read leases from now on.
+	EventOfferReadLeases
+	// EventWithdrawReadLeases: it may grant no more, and is to end the running ones.
+	EventWithdrawReadLeases
+	// EventRequestReadLease: a secondary has reads to answer. Batch goes to the primary's driver.
+	EventRequestReadLease
+	// EventGrantReadLease: Message is the ReplReadLeaseRequest of Node, and Batch has the terms of
+	// the lease. Now is read after its arrival. As an EventMessage, the request is ignored.
+	EventGrantReadLease
+	// EventReleaseReadLease: a secondary gives up its read lease.
+	EventReleaseReadLease
 )
 
 // Event is one input of a Replica. Tokens and configurations are copied by Step; batches are kept, see Effects.

@@ -21,7 +21,7 @@
 // mutation it believes only once the register has spoken to it: a deposed primary may take a new
 // replica for the member that was there before.
 //
-// Reads are answered by the primary alone, from committed state. It has to know that nobody took its place: it needs a lease
+// Reads are answered by the primary, from committed state. It has to know that nobody took its place: it needs a lease
 // from the node of every secondary (see Leases), each secondary's confirmation in the present term of that lease, and all that
 // it found when it became primary committed. A secondary takes the place of its primary only after every lease it granted has
 // ended, and from its ask on does not confirm the old one. A secondary that becomes primary without having asked (it was told
@@ -40,6 +40,24 @@
 // beginning. A primary that waits for a former one promotes nobody, since the new member would not
 // know whom to wait for. A learner stays invited until it answers beacons, or it would be promoted
 // and removed again.
+//
+// # Read leases
+//
+// A secondary's log has every committed write while it is a member, and a read lease is the promise
+// that nothing commits without it. The lease counts from its request, with the allowance for
+// drift, and ends with its ballot or when its ID is released. It is accepted only by a secondary
+// that has had all that the primary had prepared at a grant, which a rolled-back disk would lack.
+// Package localread has the rules for the keys that such a secondary may answer for.
+//
+// The primary grants a read lease only if its own leases last longer, and every member has confirmed
+// that it expects read leases. It asks for no change and marks no split before they have all ended,
+// and grants none while it wants a change or has asked for one. It revokes them, so it waits only
+// for a holder that is unreachable.
+//
+// A change that the primary has not asked for holds all commits until its read leases have ended.
+// A successor that waits for the end of the primary's leases has thereby waited for them. One that
+// learns from a message that the primary has stopped waits for the length of a read lease, unless
+// the primary has reported their end.
 //
 // # Disks that were rolled back
 //
@@ -154,6 +172,8 @@
 //  12. Put the delay of the disks into every lease message, and neither send nor answer beacons while
 //     package stall says that the node has withdrawn. Call Leases.Pause then, and while a disk is slow.
 //  13. Make no checkpoint of a store whose files fail their checksums.
+//  14. Answer a read at a secondary only if ReadLease says so after the read has arrived, with a
+//     fresh reading of the clock.
 //
 // # Invariants
 //

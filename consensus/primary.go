@@ -43,6 +43,9 @@ type peer struct {
 	delay      delay
 	resent     uint64 // lease term in which everything was last sent again
 	ponged     uint64 // lease term in which it answered a ping, and so got the resumptions
+
+	warned uint64 // lease term in which it answered a ping that announced read leases
+	grant  readGrant
 }
 
 // propose gives the next decree to a batch of client writes.
@@ -207,6 +210,9 @@ func (r *Replica) answer(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 			return // it is late, and may be of an earlier life
 		}
 		p.confirmed, p.ponged = m.Term, m.Term
+		if m.ReadLeases {
+			p.warned = m.Term
+		}
 		// It may have fallen: a member that restarted has applied what its log knew to be committed, and has to be told again.
 		if !bug(AppliedNeverFalls) || m.Committed > p.applied {
 			p.applied = min(m.Committed, r.committed)
@@ -388,6 +394,9 @@ func (r *Replica) tickPrimary(out *Effects) {
 		r.announced = r.now
 	}
 	r.judgeDelays()
+	if !r.reads.offered {
+		r.revokeReadLeases(out)
+	}
 }
 
 const maxRetry = 8
@@ -420,7 +429,8 @@ func (r *Replica) ping(p *peer, out *Effects) {
 // knows reports whether p needs no ping in a lease term. An acknowledgement confirms the primary too,
 // but does not show that the resumptions have arrived.
 func (r *Replica) knows(p *peer, term uint64) bool {
-	return p.confirmed == term && (len(r.lineage.Resumed) == 0 || p.ponged == term)
+	return p.confirmed == term && (len(r.lineage.Resumed) == 0 || p.ponged == term) &&
+		(!r.reads.offered || p.warned == term || p.learner)
 }
 
 // sendPing asks for a confirmation. That of a primary which does not serve yet only asks for the end
@@ -432,6 +442,7 @@ func (r *Replica) sendPing(to proto.NodeID, learner bool, out *Effects) {
 	}
 	if !r.comparing() {
 		m.Term, m.Decree = r.leases.Term(to), r.prepared
+		m.ReadLeases = r.reads.offered && !learner
 	}
 	if !bug(LineageUntold) {
 		m.Batch = r.lineage.Resumed.Encode()

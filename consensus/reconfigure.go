@@ -15,6 +15,7 @@ type asking struct {
 	asked    bool // under this ballot, without an answer that settles it
 	bump     bool // the ballot has to move, with the same members
 	outdated bool // somebody knows a higher ballot
+	wanted   bool // a change is wanted, so no read lease is granted
 	at       int64
 	wait     int64
 	accuseAt int64
@@ -82,6 +83,7 @@ func (r *Replica) learnMembers(secondaries []proto.NodeID) {
 func (r *Replica) adopt(c *Config, known bool, role Role, out *Effects) {
 	invariant.Assertf(c.Ballot >= r.config.Ballot, "%v: ballot %d after %d", r.gpid, c.Ballot, r.config.Ballot)
 	was := r.role
+	r.inheritReadLeases()
 	if was == Primary && role != Primary {
 		r.resign(out)
 		r.scheduleStepDownNotice(c.Primary)
@@ -134,6 +136,7 @@ func (r *Replica) lead(out *Effects) {
 		// Whom it confirmed before the restart counts its lease by another clock.
 		r.holdUntil = r.born + int64(clockSpread(r.timing.Lease))
 	}
+	r.holdUntil = max(r.holdUntil, r.reads.earlierUntil)
 	r.verified = r.prepared
 	for i := len(r.promises) - 1; i >= 0; i-- {
 		if r.promises[i].node == r.self {
@@ -220,7 +223,8 @@ func (r *Replica) drive(out *Effects) {
 		return
 	}
 	a, ok := r.wanted()
-	if !ok || r.ask.asked && r.now < r.ask.at {
+	r.ask.wanted = ok
+	if !ok || r.ask.asked && r.now < r.ask.at || !r.endReadLeases(out) {
 		return
 	}
 	retry := int64(r.timing.Retry)

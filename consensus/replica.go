@@ -27,6 +27,9 @@ type Restored struct {
 	Timestamp int64
 	// Log is the replayed tail: Committed+1, Committed+2, ... without gaps. All of it is durable. New keeps the batches.
 	Log []Mutation
+	// ReadLeaseID is random. The replica numbers its read leases from it, so that they differ from
+	// those of its predecessors on this node.
+	ReadLeaseID uint64
 }
 
 // Replica is the state machine of one partition on one node. It is owned by one loop.
@@ -94,6 +97,7 @@ type Replica struct {
 	recovered recoveredState
 	undecided undecidedCopy
 	stepDown  stepDownNotice
+	reads     readLeases
 }
 
 // Warm reads from every cache line of the replica that MayRead or Step needs, so that the processor fetches those of several replicas
@@ -129,6 +133,8 @@ func (r *Replica) Promises() Promises {
 type promise struct {
 	node   proto.NodeID
 	ballot proto.Ballot
+	// readLeases is set if the node may have granted read leases that still run.
+	readLeases bool
 }
 
 // NewReplica returns an Inactive replica. It serves after the first EventConfigure that names self as primary.
@@ -139,7 +145,7 @@ func NewReplica(gpid proto.GPID, self proto.NodeID, limits Limits, r Restored) *
 		gpid: gpid, self: self, limits: limits.withDefaults(), timing: DefaultTiming(), want: 1, min: 1, born: -1, unticked: true,
 		config:  Config{Ballot: r.Ballot},
 		durable: r.Durable, committed: r.Committed, logged: r.Committed, prepared: r.Committed, verified: r.Committed,
-		timestamp: r.Timestamp, chain: chain{committed: r.Checksum},
+		timestamp: r.Timestamp, chain: chain{committed: r.Checksum}, reads: readLeases{id: r.ReadLeaseID},
 	}
 	for i := range r.Log {
 		m := &r.Log[i]
@@ -235,6 +241,14 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 		if r.role == Primary && !r.ask.bump {
 			r.ask.bump, r.ask.due, r.ask.at = true, true, r.now
 		}
+	case EventOfferReadLeases, EventWithdrawReadLeases:
+		r.offerReadLeases(ev.Kind == EventOfferReadLeases, out)
+	case EventRequestReadLease:
+		r.requestReadLease(ev.Batch, out)
+	case EventGrantReadLease:
+		r.grantReadLease(ev.Node, ev.Message, ev.Batch, out)
+	case EventReleaseReadLease:
+		r.releaseReadLease(r.config.Primary, r.reads.id, out)
 	default:
 		invariant.Assertf(false, "%v: unknown event kind %d", r.gpid, ev.Kind)
 	}
@@ -258,6 +272,9 @@ func (r *Replica) message(from proto.NodeID, m *proto.ReplMessage, out *Effects)
 	case proto.ReplPrepare, proto.ReplLearnData, proto.ReplCommitPoint, proto.ReplPing, proto.ReplLearnInvite,
 		proto.ReplLearnCheckpoint:
 		r.follow(from, m, out)
+	case proto.ReplReadLeaseRequest, proto.ReplReadLeaseGrant, proto.ReplReadLeaseRevoke,
+		proto.ReplReadLeaseRelease, proto.ReplReadLeasesEnded:
+		r.onReadLeaseMessage(from, m, out)
 	default:
 		r.answer(from, m, out)
 	}
@@ -265,6 +282,7 @@ func (r *Replica) message(from proto.NodeID, m *proto.ReplMessage, out *Effects)
 
 // tick does what time alone brings about.
 func (r *Replica) tick(out *Effects) {
+	r.awaitStoppedPrimaries()
 	for i := len(r.promises) - 1; i >= 0; i-- {
 		if r.leases.Expired(r.promises[i].node, r.now) && !bug(PromiseForEver) {
 			r.promises = append(r.promises[:i], r.promises[i+1:]...)
@@ -463,6 +481,9 @@ func (r *Replica) Committed() proto.Decree { return r.committed }
 // Prepared is the last decree handed out for the log.
 func (r *Replica) Prepared() proto.Decree { return r.prepared }
 
+// Verified is the last decree that is known to be the primary's.
+func (r *Replica) Verified() proto.Decree { return r.verified }
+
 // Uncommitted returns the batch of a decree in (Committed, Prepared], valid until the next Step.
 func (r *Replica) Uncommitted(d proto.Decree) []byte { return r.in(d).Batch }
 
@@ -478,6 +499,8 @@ func Absent(m *proto.ReplMessage) (answer proto.ReplMessage, ok bool) {
 	switch m.Type {
 	case proto.ReplPrepare, proto.ReplLearnData, proto.ReplCommitPoint, proto.ReplPing, proto.ReplLearnCheckpoint:
 		return proto.ReplMessage{Type: proto.ReplAbsent, GPID: m.GPID, Ballot: m.Ballot}, true
+	case proto.ReplReadLeaseRevoke:
+		return proto.ReplMessage{Type: proto.ReplReadLeaseRelease, GPID: m.GPID, Term: m.Term}, true
 	}
 	return answer, false
 }

@@ -139,7 +139,7 @@ func (r *Replica) lineageDurable(out *Effects) {
 func (r *Replica) pong(term uint64, out *Effects) {
 	m := proto.ReplMessage{
 		Type: proto.ReplPong, GPID: r.gpid, Ballot: r.config.Ballot, Decree: r.prepared,
-		Committed: r.committed, Term: term, Timestamp: 1,
+		Committed: r.committed, Term: term, Timestamp: 1, ReadLeases: r.reads.held.offered,
 	}
 	if n := len(r.lineage.Resumed); n > 0 && !r.saving {
 		m.Timestamp += int64(r.lineage.Resumed[n-1].Ballot)

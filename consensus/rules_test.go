@@ -41,7 +41,7 @@ var rules = []rule{
 	{"What it had prepared under lower ballots", []Bug{DropTail, VerifiedForEver, LogAgain, KeepConflictTail, LearnerTrustsPoint}, ""},
 	{"To drop more would be wrong", []Bug{DropTail}, ""},
 	{"That a commit point covers such a mutation", []Bug{MemberByHearsay}, ""},
-	{"Reads are answered by the primary alone", []Bug{HandOverServes}, ""},
+	{"Reads are answered by the primary", []Bug{HandOverServes}, ""},
 	{"It has to know that nobody took its place", []Bug{
 		ServeAfterLease, OneLeaseEnough, LeaseIsEnough, NoTermBump, GranterForgets, ReadBeforeFound, CacheOverStep, LeaseFromReceipt, LeaseOfEarlierLife,
 	}, ""},
@@ -56,6 +56,19 @@ var rules = []rule{
 	{"Who is to become a member learns first", []Bug{PromoteBehind}, ""},
 	{"What a learner has acknowledged may be why", []Bug{InstallAgain, InviteAgain, AcksForgotten}, ""},
 	{"A primary that waits for a former one promotes nobody", []Bug{PromoteInHold}, ""},
+	{"A secondary's log has every committed write", nil, explains},
+	{"The lease counts from its request", []Bug{
+		ReadLeaseFromReceipt, ReadLeaseTrustsClocks, ReadLeaseOfOtherID, ReadLeaseAcrossBallots, ReleaseAnyReadLease,
+	}, ""},
+	{"It is accepted only by a secondary", []Bug{ReadLeaseWhileBehind}, ""},
+	{"Package localread has the rules", nil, explains},
+	{"The primary grants a read lease only if", []Bug{GrantWithoutLease, GrantUnannounced}, ""},
+	{"It asks for no change", []Bug{AskDuringReadLease, SplitDuringReadLease, GrantWhileAsking}, ""},
+	{"It revokes them", nil, "it only shortens the wait, which readlease_test.go measures"},
+	{"A change that the primary has not asked for", []Bug{ForgetOwnReadLeases}, ""},
+	{"A successor that waits for the end", []Bug{GrantWithoutLease}, ""},
+	{"One that learns from a message", []Bug{ReleaseEndsReadLeases}, ""},
+	{"Answer a read at a secondary", []Bug{ReadAfterReadLease}, ""},
 	{"A learner stays invited", nil, "testdata/group/55_learner_before_its_lease plays it"},
 
 	{"A disk that was restored from a snapshot", []Bug{ServeUncompared, TrustWithoutBallot}, ""},

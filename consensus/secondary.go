@@ -112,7 +112,9 @@ func (r *Replica) follow(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 		if r.follower.polled = m.Term == 0; r.follower.polled {
 			r.pong(0, out)
 		} else {
-			r.pong(r.confirm(), out)
+			term := r.confirm()
+			r.expectReadLeases(term != 0 && m.ReadLeases)
+			r.pong(term, out)
 		}
 	case proto.ReplLearnInvite:
 		r.requestLearn(out)
@@ -346,6 +348,10 @@ func (r *Replica) confirm() uint64 {
 func (r *Replica) released(node proto.NodeID, b proto.Ballot, out *Effects) {
 	for i := range r.promises {
 		if p := r.promises[i]; p.node == node && (p.ballot < b || bug(ReleaseAtOnce)) {
+			if p.readLeases && !bug(ReleaseEndsReadLeases) {
+				r.promises[i] = promise{} // see awaitStoppedPrimaries
+				return
+			}
 			r.promises = append(r.promises[:i], r.promises[i+1:]...)
 			if r.role == Primary {
 				r.commitReady(out)

@@ -56,6 +56,9 @@ type View struct {
 	Prepared  proto.Decree
 	Committed proto.Decree
 	Writing   bool // there are writes that were admitted and have no decree yet
+	// ReadLeases is Replica.ReadLeasesRun. The driver withdraws them when the split begins, because
+	// their holders would answer for the keys of the child.
+	ReadLeases bool
 }
 
 // Effects are the actions that the driver has to carry out. Lost messages are repeated.
@@ -159,7 +162,8 @@ func (s *Parent) Advance(v View, out *Effects) {
 	}
 	switch s.stage {
 	case draining:
-		out.Mark = !v.Writing && v.Committed == v.Prepared || plantedbug.Is(consensus.MarkEarly)
+		leased := v.ReadLeases && !plantedbug.Is(consensus.SplitDuringReadLease)
+		out.Mark = !v.Writing && v.Committed == v.Prepared && !leased || plantedbug.Is(consensus.MarkEarly)
 	case marking:
 		if v.Committed >= s.at {
 			s.stage, s.marked = making, v.Now
