@@ -27,8 +27,11 @@ type Map struct {
 	RedisSlots bool
 	// RedisLayout is the table's proto.EnvRedisLayout, or "".
 	RedisLayout string
-	serving     []int32 // by partition of a hash: the one that serves it
-	shards      map[string]shards
+	// LocalReads is the table's proto.EnvLocalReads.
+	LocalReads bool
+	zones      map[string]string // by address
+	serving    []int32           // by partition of a hash: the one that serves it
+	shards     map[string]shards
 }
 
 // shards are the ports of a server's shards: shard i listens on first+i.
@@ -52,6 +55,9 @@ func (m *Map) Shard(address string, part int32) string {
 	port := s.first + int32(proto.Placement(proto.GPID{App: m.App, Part: part}, int(s.count)))
 	return address[:strings.LastIndexByte(address, ':')+1] + strconv.Itoa(int(port))
 }
+
+// Zone returns the zone of the server at an address, as in an Entry, or "" if it is unknown.
+func (m *Map) Zone(address string) string { return m.zones[address] }
 
 func newEntry(p *proto.PartitionConfiguration, version uint64) Entry {
 	return Entry{Primary: p.PrimaryAddress(), Secondaries: p.SecondaryAddresses(), Ballot: p.Ballot, At: version}
