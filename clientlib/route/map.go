@@ -78,6 +78,7 @@ func newMap(resp *proto.QueryCfgResponse, version uint64) (*Map, error) {
 		}
 	}
 	m.finish(nil, resp)
+	m.setZones(nil, resp)
 	return m, nil
 }
 
@@ -90,6 +91,7 @@ func (m *Map) merged(resp *proto.QueryCfgResponse) (*Map, error) {
 		}
 	}
 	next.finish(m.shards, resp)
+	next.setZones(m.zones, resp)
 	return next, nil
 }
 
@@ -123,5 +125,18 @@ func (m *Map) finish(known map[string]shards, resp *proto.QueryCfgResponse) {
 		if m.Entries[i].Ballot < 0 {
 			m.serving[i] = i - n/2
 		}
+	}
+}
+
+// setZones adds the zones in an answer to those that are known.
+func (m *Map) setZones(known map[string]string, resp *proto.QueryCfgResponse) {
+	m.LocalReads = resp.LocalReads
+	if !m.LocalReads {
+		return
+	}
+	m.zones = make(map[string]string, len(resp.Shards))
+	maps.Copy(m.zones, known)
+	for _, s := range resp.Shards {
+		m.zones[proto.Advertised(s.Server, s.HPServer)] = s.Zone
 	}
 }

@@ -179,6 +179,9 @@ func (t *Table) Answer(now time.Duration, resp *proto.QueryCfgResponse) (changed
 		// Another table of this name, or more partitions: what was answered does not fit what is known.
 		t.asking, t.all, t.due = false, true, now
 		return false, nil
+	case resp.LocalReads && !old.LocalReads: // the zones of the other partitions' members are missing
+		t.asking, t.all, t.due = false, true, now
+		return false, nil
 	default:
 		next, err = old.merged(resp)
 	}

@@ -24,6 +24,7 @@ var settings = map[string]string{
 		"without regard to Redis keys and the layout.",
 	"replica.deny_client_request": "Refuses reads, writes or both. `timeout` sends no reply, " +
 		"`reconfig` answers `ERR_INVALID_STATE`.",
+	"replica.local_reads":               "Lets secondaries answer linearizable reads. Default: `false`.",
 	"replica.write_throttling":          "Limits writes per second; see [Throttling](#throttling).",
 	"replica.write_throttling_by_size":  "Limits bytes of write requests per second.",
 	"replica.read_throttling":           "Limits reads per second.",

@@ -20,13 +20,19 @@ func CheckEnabled(b Body, current proto.ClusterVersion) error {
 	return clusterversion.Require(current, clusterversion.OfCommand(numberOf(b)), "this operation")
 }
 
-// RequireLayout returns an error if the cluster version is too low for a new table with a value of
-// proto.EnvRedisLayout.
-func (s *State) RequireLayout(layout string) error {
-	if layout != proto.LayoutSpread {
-		return nil
+// RequireEnvs returns an error if the cluster version is too low for a table with these settings.
+func (s *State) RequireEnvs(envs map[string]string) error {
+	require := func(gate proto.ClusterVersion, key string) error {
+		return clusterversion.Require(s.ClusterVersion(), gate, key+"="+envs[key])
 	}
-	return clusterversion.Require(s.ClusterVersion(), clusterversion.SpreadLayout, proto.EnvRedisLayout+"="+layout)
+	info := proto.AppInfo{Envs: envs}
+	switch {
+	case info.LocalReads(): // the latest gate first
+		return require(clusterversion.LocalReads, proto.EnvLocalReads)
+	case info.RedisLayout() == proto.LayoutSpread:
+		return require(clusterversion.SpreadLayout, proto.EnvRedisLayout)
+	}
+	return nil
 }
 
 // RaiseVersion raises the cluster version. It never lowers it.

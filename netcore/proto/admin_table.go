@@ -70,6 +70,7 @@ type QueryCfgResponse struct {
 	IsStateful     bool                     `thrift:"4"`
 	Partitions     []PartitionConfiguration `thrift:"5"`
 	// Shards are the servers of Partitions that have a port for each shard. Only sent to those who ask for it.
+	// With LocalReads it has all servers of Partitions.
 	Shards []ServerShards `thrift:"100,opt"`
 	// Age is for how many milliseconds the meta server has had no leader: so old may the answer be.
 	// Only sent to those who asked for AnyAge; a leader never sends it.
@@ -86,6 +87,8 @@ type QueryCfgResponse struct {
 	RedisSpread bool `thrift:"107,opt" json:",omitempty"`
 	// Metas are the members of the meta group. They are sent with Cluster.
 	Metas []MetaServer `thrift:"108,opt" json:",omitempty"`
+	// LocalReads is AppInfo.LocalReads. Only sent to those who ask for Shards.
+	LocalReads bool `thrift:"109,opt" json:",omitempty"`
 }
 
 // RedisLayout returns the table's layout, like AppInfo.RedisLayout.
@@ -133,6 +136,8 @@ type ServerShards struct {
 	HPServer HostPort   `thrift:"2"`
 	Count    int32      `thrift:"3"`
 	First    int32      `thrift:"4"`
+	// Zone is only sent with QueryCfgResponse.LocalReads.
+	Zone string `thrift:"5,opt" json:",omitempty"`
 }
 
 // AppInfo describes a table.

@@ -40,7 +40,7 @@ func (r *QueryCfgResponse) Expand() error {
 	}
 	r.Short, r.Partitions = nil, make([]PartitionConfiguration, r.PartitionCount)
 	for _, s := range short.Servers {
-		if s.Count > 0 && s.First > 0 {
+		if s.Count > 0 && s.First > 0 || r.LocalReads {
 			r.Shards = append(r.Shards, s)
 		}
 	}

@@ -123,7 +123,8 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 	case c.Level() <= proto.LevelFreezed:
 		return control.Refuse(proto.ErrStateFreezed, control.HintFrozen)
 	}
-	if err := c.State().RequireLayout(e.App.RedisLayout()); err != nil {
+	envs := restoreEnvs(r, &more, e)
+	if err := c.State().RequireEnvs(envs); err != nil {
 		return control.Refuse(proto.ErrNotImplemented, "%v", err)
 	}
 	cmd := &state.RestoreApp{InitPartitions: e.App.InitPartitionCount, Now: now.Unix, Create: state.CreateApp{
@@ -131,7 +132,7 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 		Request: proto.CreateAppRequest{AppName: name, Options: proto.CreateAppOptions{
 			PartitionCount: count, ReplicaCount: min(max(e.App.MaxReplicaCount, c.minReplicas, 1), c.maxReplicas),
 			AppType: e.App.AppType, IsStateful: e.App.IsStateful, AtomicIdempotent: e.App.AtomicIdempotent,
-			Envs: restoreEnvs(r, &more, e),
+			Envs: envs,
 		}},
 	}}
 	if users := c.allowedUsers(&e.App); users != "" {

@@ -19,6 +19,7 @@ var envSamples = map[string]string{
 	"redis.numbered":                                      "true",
 	"redis.raw_loads":                                     "true",
 	"replica.deny_client_request":                         "timeout*all",
+	"replica.local_reads":                                 "true",
 	"replica.write_throttling":                            "10000*delay*100,20000*reject*100",
 	"replica.write_throttling_by_size":                    "10000*delay*100,20000*reject*100",
 	"replica.read_throttling":                             "10000*delay*100,20000*reject*100",

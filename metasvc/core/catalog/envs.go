@@ -59,6 +59,7 @@ var envRules = func() map[string]envRule {
 		"redis.chunk_above":                 {width: 32, inside: within(4<<10, 64<<20), limit: "in [4096, 67108864]"},
 		proto.EnvRedisNumbered:              flag,
 		"redis.raw_loads":                   flag,
+		proto.EnvLocalReads:                 flag,
 		"backup.archive":                    text,
 		"replica.deny_client_request":       {check: denyClient},
 		"replica.write_throttling":          throttle,
@@ -231,6 +232,11 @@ func (c *Controller) ChangeEnvs(_ control.Now, r *proto.UpdateAppEnvRequest) (st
 			}
 			if hint := validateEnv(k, r.Values[i]); hint != "" {
 				return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
+			}
+			if k == proto.EnvLocalReads {
+				if err := c.State().RequireEnvs(map[string]string{k: r.Values[i]}); err != nil {
+					return control.Refuse(proto.ErrNotImplemented, "%v", err)
+				}
 			}
 			if k == backup.EnvArchive {
 				if hint := c.CheckArchiveProvider(r.Values[i]); hint != "" {

@@ -71,7 +71,8 @@ func TestRecordedEnvList(t *testing.T) {
 				}
 			}
 			for key := range envRules {
-				ours := key == "backup.archive" || key == "rocksdb.compression_type" || strings.HasPrefix(key, "redis.")
+				ours := key == "backup.archive" || key == "rocksdb.compression_type" || strings.HasPrefix(key, "redis.") ||
+					key == proto.EnvLocalReads
 				if _, ok := shape[key]; !ok && !ours {
 					t.Errorf("%s is not recorded", key)
 				}

@@ -85,7 +85,7 @@ func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (st
 			return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 		}
 	}
-	if err := c.State().RequireLayout(o.Envs[proto.EnvRedisLayout]); err != nil {
+	if err := c.State().RequireEnvs(o.Envs); err != nil {
 		return control.Refuse(proto.ErrNotImplemented, "%v", err)
 	}
 	if hint := c.copyHint(now, r.AppName, cmd.Request.Options.Envs); hint != "" {

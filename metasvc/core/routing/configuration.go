@@ -6,14 +6,14 @@ import (
 )
 
 // shortly tells where the first partitions of a table are served.
-func (c *Controller) shortly(a *state.App, count int32) *proto.ShortPartitions {
+func (c *Controller) shortly(a *state.App, count int32, withZones bool) *proto.ShortPartitions {
 	short := &proto.ShortPartitions{Places: make([]byte, 0, 8*int(count))}
 	number := make(map[proto.NodeID]int)
 	server := func(id proto.NodeID) int {
 		n, known := number[id]
 		if !known {
 			if x := c.State().Node(id); x != nil && x.Address.IsValid() {
-				n = short.AddServer(proto.ServerShards{Server: x.IP, HPServer: x.Address, Count: x.Shards, First: x.ShardPort})
+				n = short.AddServer(describe(x, withZones))
 			}
 			number[id] = n
 		}

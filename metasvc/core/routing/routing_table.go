@@ -44,6 +44,7 @@ func (c *Controller) RoutingTable(r *proto.QueryCfgRequest) *Table {
 	p.answer.RedisSlots = r.WantShards != nil && *r.WantShards && a.Info.RedisSlots()
 	p.answer.RedisSingle = r.WantShards != nil && *r.WantShards && a.Info.RedisLayout() == proto.LayoutSingle
 	p.answer.RedisSpread = r.WantShards != nil && *r.WantShards && a.Info.RedisLayout() == proto.LayoutSpread
+	p.answer.LocalReads = r.WantShards != nil && *r.WantShards && a.Info.LocalReads()
 	// The order and repetitions of the request are kept, and indices out of range are left out, as
 	// Apache Pegasus does. A request has no reason to name more partitions than the largest table
 	// has.
@@ -53,7 +54,7 @@ func (c *Controller) RoutingTable(r *proto.QueryCfgRequest) *Table {
 		}
 	}
 	if len(r.PartitionIndices) == 0 && r.Short {
-		p.answer.Short = c.shortly(a, count)
+		p.answer.Short = c.shortly(a, count, p.answer.LocalReads)
 		return p
 	}
 	if p.of = len(p.named); p.of == 0 {
@@ -108,16 +109,26 @@ func (c *Controller) ExtendRoutingTable(p *Table) (more bool) {
 	return p.shown < p.of
 }
 
-// addShards lists a server that has per-shard ports. Each server is listed once, in order of
-// appearance.
+// addShards lists a server that has per-shard ports, or any server if its zone is needed. Each
+// server is listed once, in order of appearance.
 func (c *Controller) addShards(p *Table, id proto.NodeID) {
 	if p.shards[id] {
 		return
 	}
 	p.shards[id] = true
-	if n := c.State().Node(id); n != nil && n.ShardPort > 0 && n.Shards > 0 {
-		p.answer.Shards = append(p.answer.Shards, proto.ServerShards{Server: n.IP, HPServer: n.Address, Count: n.Shards, First: n.ShardPort})
+	n, withZone := c.State().Node(id), p.answer.LocalReads
+	if n != nil && (n.ShardPort > 0 && n.Shards > 0 || withZone && n.Address.IsValid()) {
+		p.answer.Shards = append(p.answer.Shards, describe(n, withZone))
 	}
+}
+
+// describe returns the entry of a server in a routing table.
+func describe(n *state.Node, withZone bool) proto.ServerShards {
+	s := proto.ServerShards{Server: n.IP, HPServer: n.Address, Count: n.Shards, First: n.ShardPort}
+	if withZone {
+		s.Zone = n.Zone
+	}
+	return s
 }
 
 // Answer returns the complete response. It does not use the leader.
