@@ -25,6 +25,7 @@ type call struct {
 	background bool
 	// forwarded marks the detour of another server, which takes no further detour.
 	forwarded bool
+	local     bool // as proto.Request.Local
 	cancelled bool // its server has been notified that the client is gone
 	// done, unless nil, takes the result instead of a client. Such a call is never repeated, so it
 	// waits for a path where other calls are rejected.
@@ -41,7 +42,7 @@ func (r *Relays) newCall(d session.Dest, req *proto.Request) *call {
 	}
 	c := r.free[len(r.free)-1]
 	r.free = r.free[:len(r.free)-1]
-	c.Dest, c.To = d, req.ReplyTo() // release has cleared the rest
+	c.Dest, c.To, c.local = d, req.ReplyTo(), req.Local && req.Code.IsRead() // release has cleared the rest
 	c.background = req.Code == proto.CodeRedisWait || req.Code == proto.CodeUnknown
 	return c
 }

@@ -28,6 +28,7 @@ type frame struct {
 	prefix    []byte // precedes args
 	args      []byte
 	user      string
+	local     bool
 	target    *proto.NodeID // nil unless it is a detour
 }
 
@@ -45,6 +46,9 @@ func (f *frame) around() (head, tail []byte) {
 }
 
 func (f *frame) finish(dst []byte, mark int) []byte {
+	if f.local {
+		proto.MarkLocalRead(dst, mark)
+	}
 	if f.target != nil {
 		return proto.FinishDetour(dst, mark, f.user, *f.target)
 	}

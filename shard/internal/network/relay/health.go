@@ -131,6 +131,7 @@ func (l *link) watch(now int64) bool {
 		l.avoid()
 		l.conn.Drop(errSilent)
 	}
+	l.watchLocalReads()
 	if l.avoided && wanted && now-l.retried >= int64(retryInterval) {
 		l.retried = now
 		l.conn.Hurry()

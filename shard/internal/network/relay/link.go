@@ -35,6 +35,7 @@ type link struct {
 	health
 	detour   detour
 	download download
+	local    localReads
 }
 
 // full reports whether a further request must be rejected, and counts that. Writes have a pool of
@@ -79,6 +80,10 @@ func (l *link) submit(c *call, req *proto.Request) {
 		l.verifyIfIdle(now)
 	}
 	switch path := l.path(c); {
+	case c.local && l.isResponsive():
+		l.send(c, req)
+	case c.local:
+		l.relays.fail(c, proto.ErrInvalidState)
 	case path != nil && len(l.queue) == 0:
 		path.send(c, req)
 	case req.Code == proto.CodeClearScanner: // has no answer; the scan expires
@@ -147,7 +152,7 @@ func (l *link) takeQueued(match func(*call) bool) (taken []*call) {
 func (l *link) send(c *call, req *proto.Request) {
 	l.seq++
 	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, hash: req.Hash, id: req.ID, args: req.Args, user: userOf(c.Who)}
-	f.prefix, f.timeoutMS = c.prefix, l.relays.timeLeft(c, req.TimeoutMS)
+	f.prefix, f.local, f.timeoutMS = c.prefix, c.local, l.relays.timeLeft(c, req.TimeoutMS)
 	if c.target != l {
 		f.target = &c.target.detour.node
 	}
@@ -162,6 +167,9 @@ func (l *link) send(c *call, req *proto.Request) {
 	}
 	c.seq = l.seq
 	l.calls.add(c)
+	if c.local {
+		l.local.pending++
+	}
 	if req.Code == proto.CodeRedisRead || req.Code == proto.CodeRedisWrite {
 		c.until += int64(pipelineGrace)
 	}
@@ -178,6 +186,9 @@ func (l *link) send(c *call, req *proto.Request) {
 func (l *link) remove(c *call) {
 	if c.via != nil && !c.background {
 		c.target.detour.pending--
+	}
+	if c.local {
+		l.local.pending--
 	}
 	l.calls.remove(c)
 }
@@ -196,6 +207,7 @@ func userOf(w *access.Principal) string {
 
 // expire drops the requests whose clients have timed out.
 func (l *link) expire(now int64) {
+	l.local.expire(now)
 	for c := range l.calls.all() {
 		if now > c.until && !l.download.delays(c, now) {
 			l.remove(c)
@@ -293,6 +305,9 @@ func (l *link) Data(_ *peer.Link, in []byte) (consumed, need int, err error) {
 			continue // a ping, or the request has timed out
 		}
 		l.remove(c)
+		if c.local {
+			l.local.record(c.gpid, reply.Code(), l.heard)
+		}
 		target := c.target
 		l.relays.answer(c, &reply)
 		target.flush()

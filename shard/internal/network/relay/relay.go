@@ -14,9 +14,9 @@
 // A relayed request is marked and is not relayed again: it would loop while the members disagree
 // about the primary.
 //
-// The same links carry the commands of Redis clients to their primaries. They avoid a server that
-// is silent (health.go), and reach it through a third server if only the direct path is broken
-// (detour.go).
+// The same links carry the commands of Redis clients to their primaries, and reads to secondaries
+// (localreads.go). They avoid a server that is silent (health.go), and reach it through a third
+// server if only the direct path is broken (detour.go).
 package relay
 
 import (
@@ -120,7 +120,7 @@ func (r *Relays) SetSuccessor(g proto.GPID, node proto.NodeID) {
 // Pass relays a request to the primary of its partition. It returns false if the request must be
 // rejected instead. quietly suppresses the rejections that make a client query the meta servers.
 func (r *Relays) Pass(d session.Dest, req *proto.Request, quietly bool) bool {
-	if !d.Known || d.Trace != 0 || req.Relayed || !req.Code.IsWrite() && !req.Code.IsRead() {
+	if !d.Known || d.Trace != 0 || req.Relayed || req.Local || !req.Code.IsWrite() && !req.Code.IsRead() {
 		return false
 	}
 	now := r.loop.Now()
@@ -233,6 +233,7 @@ func (r *Relays) at(address string) *link {
 		return l
 	}
 	l := &link{relays: r, address: address, used: r.loop.Now()}
+	l.local.refusals = map[proto.GPID]refusals{}
 	l.conn = r.newConnection(l)
 	r.links[address] = l
 	l.conn.Start()
