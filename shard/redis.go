@@ -31,7 +31,7 @@ func (n *Node) newRedis() *redisport.Port {
 		Home:     &n.home, Metas: n.opts.Metas, Resolver: n.opts.resolver(),
 	}, &redisserver.Server{
 		Routes:  n.routes,
-		Address: n.advertised.String(), Tables: o.Tables, AllowFlush: o.Flush, Indexes: o.Indexes, GeoLayout: o.Layout,
+		Address: n.advertised.String(), Zone: n.opts.Zone, Tables: o.Tables, AllowFlush: o.Flush, Indexes: o.Indexes, GeoLayout: o.Layout,
 		MaxPendingCommands: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
 		MaxBytes: redisserver.MaxCommand(limits.MaxFrame, limits.MaxWrite), MaxValue: limits.MaxRedisWrite,
 		ClusterVersion: n.cluster.Version, Memory: limits.memory, Limits: limits.Time,
@@ -69,7 +69,7 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	sh := r.sh
 	req := proto.Request{
 		Framing: proto.FramingTHFT0, Code: c.Code, GPID: g, Hash: c.Hash, Seq: uint64(uint32(c.Seq)),
-		TimeoutMS: c.TimeoutMS(), ID: c.ID, Args: c.Args,
+		TimeoutMS: c.TimeoutMS(), ID: c.ID, Args: c.Args, Local: c.Local,
 	}
 	r.State.Received(&req)
 	d := session.Dest{Ref: r.Session.Ref(), Shard: sh.id, At: sh.turnStart()}
@@ -94,11 +94,19 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 		return
 	}
 	frame, mark := proto.AppendRequest(r.frame[:0], c.Code, g, c.Seq, req.TimeoutMS, c.Hash)
+	if c.Local {
+		proto.MarkLocalRead(frame, mark)
+	}
 	r.frame = proto.FinishRequest(append(c.ID.Append(frame), c.Args...), mark)
 	sh.forwards.Add(owner, &d, false, r.frame)
 	if cap(r.frame) > maxKeptFrame {
 		r.frame = nil
 	}
+}
+
+// TakesLocalRead implements redisserver.Host.
+func (r *redisClient) TakesLocalRead(address string, g proto.GPID) bool {
+	return r.sh.relays.TakesLocalRead(address, g)
 }
 
 // Cancel implements redisserver.Host.

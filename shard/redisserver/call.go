@@ -22,6 +22,8 @@ type Call struct {
 	Hash uint64 // Hash is the partition hash.
 	Args []byte
 	ID   proto.WriteID // ID is the write ID of the current attempt, or zero.
+	// Local is true if the current attempt goes to a secondary; see proto.Request.Local.
+	Local bool
 
 	scope
 	// firstSeq is the initial Seq. It never changes, and orders the calls of a connection.
@@ -35,6 +37,8 @@ type Call struct {
 	replyPart   int
 	// isWrite is true for a call in the write path, including a read that follows a write there.
 	isWrite bool
+	// mayBeLocal is true if a secondary may answer the command, and none has failed to.
+	mayBeLocal bool
 	// inFlight is true while an attempt is counted in the window.
 	inFlight bool
 	// keyFingerprint is a hash of the call's only key, or 0 if it may use any key of its hash key.
@@ -323,7 +327,7 @@ func (l *callList) startExclusive(call *Call) {
 	l.start(call)
 }
 
-// send sends a call to the primary of its partition, or schedules a retry.
+// send sends a call to a member of its partition, or schedules a retry.
 func (l *callList) send(call *Call) {
 	now := l.conn.host.Now()
 	switch {
@@ -376,12 +380,12 @@ func (l *callList) send(call *Call) {
 			return
 		}
 	}
-	address := view.Map.Entries[partition].Primary
+	g := proto.GPID{App: view.Map.App, Part: partition}
+	address := l.chooseMember(call, g)
 	if address == "" {
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)
 		return
 	}
-	g := proto.GPID{App: view.Map.App, Part: partition}
 	call.ID = (proto.WriteID{})
 	if call.isWrite && !l.assignWriteID(call, g, now) {
 		return
@@ -428,7 +432,7 @@ func (l *callList) markReturned(call *Call) {
 	}
 }
 
-// markExecuted records that a primary has executed the request of a call.
+// markExecuted records that a member has executed the request of a call.
 func (l *callList) markExecuted(call *Call) {
 	now := l.conn.host.Now()
 	call.lastRefusal = proto.ErrOK
@@ -446,7 +450,11 @@ func (l *callList) resume() {
 	list := l.toResume
 	l.toResume = nil
 	for _, firstSeq := range list {
-		if call := l.find(firstSeq); call != nil {
+		switch call := l.find(firstSeq); {
+		case call == nil:
+		case call.inFlight:
+			l.sendToPrimary(call)
+		default:
 			l.send(call)
 		}
 	}
@@ -554,6 +562,10 @@ func (c *Conn) handleReply(r *proto.Reply) {
 		return
 	}
 	code := r.Code()
+	if code != proto.ErrOK && call.Local {
+		c.calls.fallBack(call, code)
+		return
+	}
 	if code == proto.ErrOK && len(r.Body) > 0 && c.calls.unfinishedPredecessor(call) != nil {
 		c.calls.keepEarlyResult(call, r.Body)
 		return
@@ -588,6 +600,8 @@ func (c *Conn) handleResult(call *Call, result []byte) {
 			c.calls.markOvertaken(call)
 		}
 		c.calls.finish(call, m.Value)
+	case call.Local: // the primary's store may be intact
+		c.calls.fallBack(call, proto.ErrOK)
 	default:
 		c.calls.finish(call, []byte("-ERR internal error "+strconv.Itoa(int(m.Error))+"\r\n"))
 	}

@@ -57,22 +57,22 @@ func (c *Conn) routesAreUsable(view *routes.View) bool {
 	return c.db.table.Recent(view) || !c.awaitMetadata(routingTimeout)
 }
 
-// redirect refuses a command with MOVED if another server is the primary for a key's slot. If the
+// redirect refuses a command with MOVED if another server is the primary for its slot. If the
 // slot has no primary, the command waits here; if that has no Redis port, it is forwarded.
-func (c *Conn) redirect(key []byte) verdict {
-	view, slot := c.db.table.View(), keystore.Slot(key)
+func (c *Conn) redirect(cmd *command) verdict {
+	view, slot := c.db.table.View(), keystore.Slot(cmd.placement.First)
 	if view.Map == nil || view.Gone != proto.ErrOK {
 		return proceed
 	}
-	primary := view.Map.Entries[view.Map.Partition(keystore.SlotHash(slot))].Primary
-	if primary == "" || primary == c.server.Address {
+	e := &view.Map.Entries[view.Map.Partition(keystore.SlotHash(slot))]
+	if e.Primary == "" || e.Primary == c.server.Address || c.readsAsReplica(cmd, view.Map, e) {
 		return proceed
 	}
 	if !c.routesAreUsable(view) {
 		return postpone
 	}
 	directory := c.server.Directory.Load()
-	owner := c.server.memberAt(directory, primary)
+	owner := c.server.memberAt(directory, e.Primary)
 	if owner == nil || owner == directory.Self {
 		return proceed
 	}

@@ -41,6 +41,8 @@ type Host interface {
 	// Send sends a request for a partition to the server at an address. The reply is passed to
 	// Conn.Reply, possibly before Send returns, or is lost.
 	Send(c *Call, g proto.GPID, address string)
+	// TakesLocalRead reports whether a secondary on another server is worth an attempt now.
+	TakesLocalRead(address string, g proto.GPID) bool
 	// Cancel marks a request as one whose client has left. It is still answered.
 	Cancel(seq int32)
 	// WriteIDs returns the write IDs of the loop, or nil while the cluster version has none.
@@ -100,8 +102,8 @@ type Server struct {
 	Limits timelimit.Limits
 	// Self is the ID of this server.
 	Self string
-	// Address is this server's address in routing tables.
-	Address string
+	// Address is this server's address in routing tables, and Zone its zone, or "".
+	Address, Zone string
 	// Directory has the addresses that the servers announce to clients.
 	Directory atomic.Pointer[sentinel.Directory]
 	// Port is this server's Redis port, and Release its Pegasus version.
@@ -159,6 +161,8 @@ type Conn struct {
 	commandToSkip uint64
 	// isApplication is set by HELLO, CLIENT SETINFO or a data command, which no health check sends.
 	isApplication bool
+	// isReadOnly is true from READONLY to READWRITE or RESET.
+	isReadOnly bool
 
 	// timeoutReplyDeferred is true while the next reply is a timeout whose wording depends on the
 	// rest of its pipeline. pipelineTimerSet is true while the timer that ends this wait is set.

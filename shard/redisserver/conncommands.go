@@ -49,7 +49,7 @@ func reset(c *Conn, _ *command) verdict {
 	c.subscriber.clear()
 	c.tracking.stop()
 	c.endTransaction()
-	c.v3, c.name, c.monitor, c.replyMode = false, "", nil, repliesOn
+	c.v3, c.name, c.monitor, c.replyMode, c.isReadOnly = false, "", nil, repliesOn, false
 	c.db.switchTo(0, c.server.Databases()[0])
 	c.replyWith(func(w *resp.Writer) { w.Status("RESET") })
 	return proceed

@@ -303,7 +303,7 @@ func (c *Conn) route(cmd *command) verdict {
 	case !c.admitCommand(cmd):
 		return postpone
 	case c.db.redirectsBySlot() && cmd.placement.Keys > 0 && !cmd.placement.Spread && !cmd.mayBlock:
-		return c.redirect(cmd.placement.First)
+		return c.redirect(cmd)
 	}
 	return proceed
 }
@@ -339,7 +339,9 @@ func forward(c *Conn, cmd *command) verdict {
 	case cmd.placement.Spread && !c.db.layout.Spread:
 		return startSplit(c, cmd)
 	default:
-		c.calls.start(c.prepareCommandCall(cmd))
+		call := c.prepareCommandCall(cmd)
+		call.mayBeLocal = c.mayBeLocal(cmd)
+		c.calls.start(call)
 	}
 	return proceed
 }

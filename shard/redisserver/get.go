@@ -31,6 +31,7 @@ func (c *Conn) startGet(in *scope, number uint64, part int, hash []byte, h uint6
 	call := c.calls.new(in)
 	call.Code, call.Hash, call.replyNumber, call.replyPart = proto.CodeGet, h, number, part
 	call.Args = redis.AppendStringArg(call.Args, hash, name)
+	call.mayBeLocal = c.allowsLocalReads()
 	c.calls.start(call)
 }
 

@@ -129,8 +129,8 @@ func init() {
 		"sentinel": {respond: sentinelCommand},
 
 		"cluster":   {respond: respondCluster},
-		"readonly":  {respond: respondOK},
-		"readwrite": {respond: respondOK},
+		"readonly":  setReadOnly(true),
+		"readwrite": setReadOnly(false),
 		"asking":    {respond: respondOK},
 	})
 }

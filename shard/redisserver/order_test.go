@@ -165,18 +165,20 @@ func (h *fakeHost) Soon()               { h.soon = true }
 func (h *fakeHost) After(d time.Duration, fn func()) {
 	h.timers = append(h.timers, timer{h.now + int64(d), fn})
 }
-func (h *fakeHost) Now() int64                          { return h.now }
-func (h *fakeHost) Time() time.Time                     { return time.Now() }
-func (h *fakeHost) Cancel(int32)                        {}
-func (h *fakeHost) Departed() bool                      { return h.reset }
-func (h *fakeHost) Full() bool                          { return false }
-func (h *fakeHost) Hold()                               { h.held = true }
-func (h *fakeHost) Release()                            { h.held = false }
-func (h *fakeHost) Close(why error)                     { h.closed = why }
-func (h *fakeHost) Login(_, _ string, done func(error)) { done(errors.New("ERR no")) }
-func (h *fakeHost) User() string                        { return "" }
-func (h *fakeHost) NeedsLogin() bool                    { return false }
-func (h *fakeHost) Address() string                     { return "" }
+func (h *fakeHost) Now() int64                             { return h.now }
+func (h *fakeHost) Time() time.Time                        { return time.Now() }
+func (h *fakeHost) Cancel(int32)                           {}
+func (h *fakeHost) Departed() bool                         { return h.reset }
+func (h *fakeHost) Full() bool                             { return false }
+func (h *fakeHost) Hold()                                  { h.held = true }
+func (h *fakeHost) Release()                               { h.held = false }
+func (h *fakeHost) Close(why error)                        { h.closed = why }
+func (h *fakeHost) Login(_, _ string, done func(error))    { done(errors.New("ERR no")) }
+func (h *fakeHost) User() string                           { return "" }
+func (h *fakeHost) NeedsLogin() bool                       { return false }
+func (h *fakeHost) Address() string                        { return "" }
+func (h *fakeHost) TakesLocalRead(string, proto.GPID) bool { return true }
+
 func (h *fakeHost) Send(c *Call, g proto.GPID, to string) {
 	if c.Code == proto.CodeRedisWait { // blocked commands then poll
 		h.answer(&event{call: *c}, proto.ErrHandlerNotFound, nil)

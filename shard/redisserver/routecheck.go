@@ -14,8 +14,8 @@ import (
 // routeCheckInterval is the time between two checks of the routes.
 const routeCheckInterval = 100 * time.Millisecond
 
-// routeChecker lists the connections of a loop that have sent writes with an ID. They share a
-// timer.
+// routeChecker lists the connections of a loop that have sent writes with an ID or local
+// reads. They share a timer.
 type routeChecker struct {
 	conns    []*Conn
 	timerSet bool
@@ -44,7 +44,7 @@ func (w *routeChecker) checkAll() {
 	w.schedule()
 }
 
-// enableRouteChecks adds the connection to its loop's routeChecker, for an attempt with an ID.
+// enableRouteChecks adds the connection to its loop's routeChecker.
 func (l *callList) enableRouteChecks() {
 	if l.inRouteChecker {
 		return
@@ -73,19 +73,27 @@ func (p tablePartition) primaryWasReplaced(sentWith *route.Map, age time.Duratio
 	return false
 }
 
-// checkRoutes repeats the writes whose primary was replaced. It reports whether calls remain.
+// checkRoutes repeats the writes whose primary was replaced, and the reads that are stuck at a
+// secondary. It reports whether calls remain.
 func (l *callList) checkRoutes() bool {
 	now := l.conn.host.Now()
 	var lost []*Call
 	for _, call := range l.active[l.head:] {
-		if call != nil && call.inFlight && call.retry.Identified() &&
-			call.partition().primaryWasReplaced(call.routeMap, time.Duration(now-call.windowEntry.sentAt)) {
+		switch {
+		case call == nil, !call.inFlight:
+		case l.isStuckAtSecondary(call, now),
+			call.retry.Identified() && call.partition().primaryWasReplaced(call.routeMap, time.Duration(now-call.windowEntry.sentAt)):
 			lost = append(lost, call)
 		}
 	}
 	for _, call := range lost {
-		l.markReturned(call)
 		l.renumber(call)
+		if call.Local {
+			call.firstAttemptAt = now // a read that is merely slow needs its whole time limit
+			l.fallBack(call, proto.ErrTimeout)
+			continue
+		}
+		l.markReturned(call)
 		l.retryOrFail(call, route.Lost, proto.ErrOK)
 	}
 	return l.head < len(l.active)

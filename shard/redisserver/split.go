@@ -68,7 +68,9 @@ func (s *splitCommand) startPart(i int) {
 		return
 	}
 	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
-	c.calls.start(c.prepareCall(&s.scope, s.replyNumber, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
+	call := c.prepareCall(&s.scope, s.replyNumber, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one})
+	call.mayBeLocal = c.mayBeLocal(&command{Command: s.cmd, words: s.words})
+	c.calls.start(call)
 }
 
 func (s *splitCommand) fillWindow() {

@@ -30,6 +30,8 @@ type transaction struct {
 	hasPush  bool // A command has the flag redis.Announces.
 	hasPop   bool // A command has the flag redis.Consumes or redis.Blocking.
 	hasFlush bool
+	// secondaryReads counts the commands for the primary that a secondary may answer too.
+	secondaryReads int
 	// isAborted makes EXEC fail. It is set when a command is refused, or when the keys no longer
 	// share a hash key after a change of the layout.
 	isAborted bool
@@ -150,6 +152,9 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	}
 	t.commands.add(text)
 	t.commandCount++
+	if c.mayBeLocal(cmd) {
+		t.secondaryReads++
+	}
 	t.hasWrite = t.hasWrite || cmd.isWrite
 	t.hasPop = t.hasPop || cmd.Has(redis.Consumes) || cmd.Has(redis.Blocking)
 	t.hasPush = t.hasPush || cmd.Has(redis.Announces)
@@ -236,6 +241,7 @@ func exec(c *Conn, cmd *command) verdict {
 		return proceed
 	}
 	call := c.prepareCall(&c.db.scope, c.replies.reserve(), 0, t.hasWrite, t.hashKey, &req)
+	call.mayBeLocal = t.secondaryReads == t.commandCount && len(watched) == 0
 	if len(t.localCommands) == 0 && !t.hasFlush {
 		t.scripts.start(c, call, false)
 		return proceed
