@@ -34,7 +34,7 @@ func (w *Work) expiryIn(n int64, u unit) (e keystore.Expiry, past, ok bool) {
 func (w *Work) reportExpiry(e keystore.Expiry, u unit, bias int64) int64 {
 	n := e.At
 	if !u.absolute {
-		n -= w.Now()
+		n -= w.Env.Present()
 		if e.Coarse {
 			n -= n % 1000
 		}

@@ -76,7 +76,7 @@ func xpending(c *call) {
 		c.Out.Array(0)
 		return
 	}
-	now, start, found := c.Now(), len(c.Out.B), 0
+	now, start, found := c.Env.Present(), len(c.Out.B), 0
 	g.EachPending(owner, from, func(p *keystore.Pending) bool {
 		if !to.Less(p.ID) && p.Idle(now) >= minIdle {
 			found++

@@ -74,7 +74,7 @@ func xinfoConsumers(c *call) {
 		c.fail(noGroup(c.words[2], c.words[3]))
 		return
 	}
-	consumers, now := g.AllConsumers(), c.Now()
+	consumers, now := g.AllConsumers(), c.Env.Present()
 	c.Out.Array(len(consumers))
 	for _, m := range consumers {
 		c.Out.Map(4)

@@ -18,6 +18,9 @@ type Env struct {
 	NowEpoch    uint32 // seconds since engine.EpochOffset
 	NowMillis   uint16 // since that second began
 	Unconfirmed bool   // that time is provisional
+	// Lag is how many milliseconds the present is after that time, which on a secondary judges only
+	// expiry. Durations in replies count from the present.
+	Lag         int64
 	TimestampUS int64  // of the mutation that a write goes into, microseconds since 1970
 	ClusterID   uint8  // own id for timetags, 0..127
 	Tombstones  bool   // other clusters have the table too: a deletion leaves a trace

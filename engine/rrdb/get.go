@@ -37,7 +37,7 @@ func AppendTTLReply(dst []byte, env *Env, outcome engine.Outcome, raw []byte) []
 	case v.Expire == 0, v.Expire == engine.Forever:
 		reply.Seconds = -1
 	default:
-		reply.Seconds = int32(v.Expire - env.NowEpoch)
+		reply.Seconds = int32(v.Expire - engine.EpochSeconds(1000*env.Present()))
 	}
 	return reply.AppendResult(dst)
 }

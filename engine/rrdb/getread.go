@@ -33,6 +33,17 @@ func (r *getRead) Run(tier engine.Tier, _ engine.SliceLimit) (State, error) {
 	return Done, nil
 }
 
+// LiveUntil implements Expiring.
+func (r *getRead) LiveUntil() int64 {
+	var last lastSecond
+	if r.gets.Len() > 0 {
+		if v, alive, _ := r.env.Live(r.gets.Outcome(0), r.gets.Value(0)); alive {
+			last.add(v.Expire)
+		}
+	}
+	return last.LiveUntil()
+}
+
 func (r *getRead) Size() int {
 	if r.ttl || r.gets.Len() == 0 {
 		return 0

@@ -37,6 +37,8 @@ type keysRead struct {
 	status   proto.StorageStatus
 	err      error
 
+	lastSecond // of the records that were alive
+
 	keysMemory
 	home *keysMemory // where that goes back to; nil when it has
 }
@@ -194,6 +196,9 @@ func (r *keysRead) takeLooked(k keys) error {
 		v, exist, err := r.env.Live(r.gets.Outcome(r.taken), r.gets.Value(r.taken))
 		if err != nil {
 			return err
+		}
+		if exist {
+			r.lastSecond.add(v.Expire)
 		}
 		at := r.again
 		if k.take(&r.again, v.User, exist); r.end != running {

@@ -37,6 +37,7 @@ func (r *rangeRead) takePlain() (all bool) {
 		if engine.Expired(expire, r.env.NowEpoch) || len(out)+len(key)+len(user)+recordBytes > r.sure {
 			break
 		}
+		r.lastSecond.add(expire)
 		if r.withExpire {
 			out = proto.KeyValue{Key: key, Value: user, HasExpire: true, Expire: int32(expire)}.Append(out)
 		} else {

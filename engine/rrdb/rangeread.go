@@ -46,6 +46,8 @@ type rangeRead struct {
 	digests      *proto.Digests  // collected in place of records; nil: none are wanted
 	buckets      proto.BucketSet // whose records are listed with their digests
 
+	lastSecond // of the records that were alive
+
 	viewed   uint32 // Env.NowEpoch when the iterator was opened
 	mayBlock bool   // the present run of a scan has engine.TierAll
 
@@ -317,6 +319,7 @@ func (r *rangeRead) judge(key, value []byte) error {
 			return err
 		}
 	}
+	r.lastSecond.add(v.Expire)
 	hashKey, sortKey, ok := engine.SplitKey(key)
 	if !ok || r.validateHash && !r.env.owns(key) || r.among > 0 && !r.ofIndex(key) || !r.hashFilter.match(hashKey) || !r.sortFilter.match(sortKey) {
 		return nil

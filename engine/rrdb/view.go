@@ -12,6 +12,30 @@ func (env *Env) Now() int64 {
 	return 1000*(int64(env.NowEpoch)+engine.EpochOffset) + int64(env.NowMillis)
 }
 
+// Present returns the time from which the durations in a reply count; see Env.Lag.
+func (env *Env) Present() int64 { return env.Now() + env.Lag }
+
+// Expiring is implemented by the reads that a secondary may answer.
+type Expiring interface {
+	// LiveUntil returns a time in Unix milliseconds up to which all records that the read has found
+	// alive stay so, or 0 if none of them expires.
+	LiveUntil() int64
+}
+
+// lastSecond is the last second in which all of some records are alive. It is kept as the
+// complement, so that the zero value and an expiry of 0 both mean for ever.
+type lastSecond uint32
+
+func (s *lastSecond) add(expire uint32) { *s = max(*s, lastSecond(^(expire - 1))) }
+
+// LiveUntil implements Expiring. A Redis key may end at any time in its last second.
+func (s lastSecond) LiveUntil() int64 {
+	if s == 0 {
+		return 0
+	}
+	return 1000 * (int64(^uint32(s)) + engine.EpochOffset)
+}
+
 // SetNow sets that time.
 func (env *Env) SetNow(at int64) {
 	env.NowEpoch, env.NowMillis = engine.EpochSeconds(1000*at), uint16(at%1000)
