@@ -60,11 +60,12 @@ var arrows = map[string][]string{
 	"netcore/login/kerberos":              {"netcore/access", "netcore/login/kerberos/krb5conf", "netcore/login", "netcore/proto", "netcore/login/kerberos/replay", "netcore/clustertime/timesource"},
 	"netcore/login/kerberos/kerberostest": {"netcore/testenv/heldport", "netcore/testenv"},
 
-	"consensus":        {"netcore/proto", "netcore/invariant"},
-	"consensus/driver": {"consensus", "netcore/proto", "netcore/invariant"},
-	"consensus/cut":    {"netcore/proto"},
-	"consensus/split":  {"consensus", "netcore/proto"},
-	"consensus/mutlog": {"netcore/proto", "netcore/invariant", "netcore/disk", "netcore/disk/atomicfile"},
+	"consensus":           {"netcore/proto", "netcore/invariant"},
+	"consensus/driver":    {"consensus", "netcore/proto", "netcore/invariant"},
+	"consensus/cut":       {"netcore/proto"},
+	"consensus/localread": {"netcore/proto"},
+	"consensus/split":     {"consensus", "netcore/proto"},
+	"consensus/mutlog":    {"netcore/proto", "netcore/invariant", "netcore/disk", "netcore/disk/atomicfile"},
 
 	"engine": {"engine/...", "netcore/proto", "netcore/invariant"},
 
@@ -107,6 +108,7 @@ var arrows = map[string][]string{
 	"shard/internal/limits/fairshare":      {"netcore/ring"},
 	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
+	"shard/internal/request/secondaryread": {"consensus", "consensus/localread", "consensus/txn", "engine", "netcore/proto"},
 	"shard/internal/request/lookup":        {"netcore/largebuf", "shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
@@ -303,7 +305,7 @@ var forAll = []string{"netcore/pemfile", "netcore/plantedbug", "netcore/varint"}
 var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/nodetest", "shard/sim", "clientlib/shelltest"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"metasvc/internal/history", "engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/order", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/txn", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/plantedbug", "netcore/varint", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
+var pure = []string{"metasvc/internal/history", "engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/order", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/localread", "consensus/txn", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/plantedbug", "netcore/varint", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

@@ -72,6 +72,25 @@ func Narrow(content []byte, keep func(hash uint64) bool, filter func(effects []b
 	return append(encodeIntentHeader(r.id, r.home, locks), filter(r.effects)...), nil
 }
 
+// BlockedReads returns the hashes whose reads must wait for the content of a slot, or that all
+// must. Only an intent with effects blocks any, and nil is an empty slot.
+func BlockedReads(content []byte) (hashes []uint64, all bool) {
+	if content == nil {
+		return nil, false
+	}
+	r, err := decodeRecord(content)
+	if err != nil || len(r.effects) == 0 {
+		return nil, err != nil
+	}
+	for _, l := range r.locks {
+		all = all || l.whole
+		if l.Write {
+			hashes = append(hashes, l.Hash)
+		}
+	}
+	return hashes, all
+}
+
 func encodeIntentHeader(id ID, home int32, locks []Lock) []byte {
 	head := append(make([]byte, 0, 32+lockLen*len(locks)), markIntent)
 	return appendLocks(varint.Append(appendID(head, id), uint64(home)), locks)
