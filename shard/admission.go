@@ -26,6 +26,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 		p.permits.Describe(app)
 		p.setMembers()
 		p.shared.join()
+		p.configureLocalReads()
 		return
 	}
 	p.app = *app
@@ -58,6 +59,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	}
 	p.setMembers()
 	p.shared.join()
+	p.configureLocalReads()
 }
 
 // setMembers tells the replica how many members the table wants and how many a write needs.
@@ -120,6 +122,9 @@ func (p *partition) admitRead(req *proto.Request, delayed bool) throttleVerdict 
 	if p.split != nil && p.split.holdsBack(req) {
 		return p.split.delay()
 	}
+	if p.local != nil && p.local.waitsForClock() {
+		return throttleVerdict{After: leasePause}
+	}
 	if p.throttles != nil {
 		return p.throttles.Read(p.shard.loop.Now(), p.shard.loop.WallMicros()/1e6, req, delayed).counted(&p.throttled.reads)
 	}
@@ -148,6 +153,9 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 	}
 	if p.split != nil && p.split.holdsBack(req) {
 		return p.split.delay()
+	}
+	if p.local != nil && p.local.waitsForClock() {
+		return throttleVerdict{After: leasePause}
 	}
 	if p.lacksSpaceFor(req) {
 		return throttleVerdict{Err: proto.ErrDiskInsufficient}

@@ -38,6 +38,9 @@ func (p *partition) step(ev *consensus.Event) {
 	if len(e.Commit) > 0 {
 		list := e.Commit
 		p.receipts.Commit(list)
+		if p.local != nil && p.local.holder != nil {
+			p.local.holder.keys.Commit(list)
+		}
 		if p.pinning {
 			list = p.integrity.commitUpToPin(list, ev.Now)
 		}
@@ -129,7 +132,7 @@ func (p *partition) settledFor(d session.Dest, req *proto.Request) engine.Store 
 		return nil
 	}
 	waited := p.committed.Len() > 0
-	if store := p.settled(); store != nil && (!waited || p.mayRead(req.Backup)) {
+	if store := p.settled(); store != nil && (!waited || req.Local || p.mayRead(req.Backup)) {
 		return store
 	}
 	p.shard.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrInvalidState)

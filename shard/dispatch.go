@@ -39,7 +39,10 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 		if p.admitted(d, req, p.keepRedisOrder(req, p.admitWrite(req, delayed), delayed)) && (p.txns == nil || !p.txns.Holds(d, req)) {
 			p.write(d, req)
 		}
+	case req.Local && req.Code.IsRead() && !req.Backup && !p.mayWrite():
+		p.readAtSecondary(d, req, delayed)
 	case req.Code.IsRead():
+		req.Local = false
 		// Closing a scanner frees resources and has no reply, so it is never shed.
 		if p.admitted(d, req, p.admitRead(req, delayed)) && (p.txns == nil || !p.txns.Holds(d, req)) &&
 			(req.Code == proto.CodeClearScanner || sh.queues.Admit(&p.account.Reads, &d, req)) {
@@ -84,6 +87,9 @@ func (p *partition) admitted(d session.Dest, req *proto.Request, v throttleVerdi
 }
 
 func (p *partition) read(d session.Dest, req *proto.Request) {
+	if p.local != nil && p.local.holdsRead(&d, req) {
+		return
+	}
 	switch req.Code {
 	case proto.CodeGet, proto.CodeTTL:
 		if !p.writes.MayHoldReads() || !p.holdsRead(&d, req) {

@@ -11,6 +11,7 @@
 //	admission.go    the checks of the replication layer, in the order of the recordings
 //	overdue.go      reads that wait for a write whose key has passed its deadline
 //	reads.go        gets of a turn, which package lookup looks up together
+//	localreads.go   linearizable reads at a secondary, under a lease of its primary (readleases.go)
 //	ranges.go       range reads and scanners, run in slices
 //	writes.go       writes of a turn become one mutation per partition; see package writepath
 //	apply.go        effects of consensus: shard log, store (package apply), replies

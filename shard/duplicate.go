@@ -11,8 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
+	"pegasus/consensus/localread"
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/plantedbug"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/internal/network/metalink"
@@ -202,8 +204,16 @@ func (s *duplicationState) reportReceiving() {
 
 func (r featureReplica) Identity() duplicate.Identity { return r.shared.identity() }
 func (r featureReplica) Partitions() int32            { return r.partitions() }
-func (r featureReplica) Block() proto.ClientBlock     { return r.settings.Block }
 func (r featureReplica) SplitAt() proto.Decree        { return r.splitAt }
+
+// Block covers reads once no secondary can answer them any more.
+func (r featureReplica) Block() proto.ClientBlock {
+	block := r.settings.Block
+	if r.replica.ReadLeasesRun(r.shard.recent()) && !plantedbug.Is(localread.BlockBeforeLeasesEnd) {
+		block.Reads = false
+	}
+	return block
+}
 
 // LogComplete needs the lease, like a read, and no child of a running split may be serving yet.
 func (r featureReplica) LogComplete() bool {

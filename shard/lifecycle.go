@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"math/rand/v2"
+
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
@@ -319,6 +321,7 @@ func (tr *taskRunner) put(store engine.Store, restored consensus.Restored, recei
 		p.opened = p.shard.loop.Now()
 	}
 	restored.Promises = p.shard.offline.TakePromises(p.gpid)
+	restored.ReadLeaseID = rand.Uint64()
 	p.replica = consensus.NewReplica(p.gpid, p.shard.node.id, p.shard.opts.Window, restored)
 	p.replica.Attach(p.shard.node.leases, p.shard.opts.Timing)
 	p.setMembers()

@@ -59,6 +59,7 @@ func (sh *Shard) tick() {
 			p.close()
 		}
 		p.tune()
+		p.local.updateOffer()
 		p.integrity.tick()
 		p.receipts.tick()
 		if p.txns != nil {

@@ -35,7 +35,7 @@ func answerFromChunks(g *getCall, env *rrdb.Env, key []byte) (taken bool) {
 		buf, mark := p.shard.replies.Begin(&g.call)
 		p.shard.replies.End(&g.call, appendTryAgain(buf, env), mark)
 	default:
-		req, view := proto.Request{Code: g.call.To.Code, Backup: g.backup}, keystore.NativeView
+		req, view := proto.Request{Code: g.call.To.Code, Backup: g.mode == backupRead, Local: g.mode == localRead}, keystore.NativeView
 		if g.ttl {
 			view = keystore.NativeHeaders
 		}

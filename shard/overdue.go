@@ -97,6 +97,7 @@ func (p *partition) resumeReads() {
 		case held:
 			sh.replies.Fail(&session.Call{Dest: r.dest, To: r.req.ReplyTo()}, proto.ErrBusy)
 		case !p.admitted(r.dest, r.req, p.admitRead(r.req, true)), p.txns != nil && p.txns.Holds(r.dest, r.req):
+		case p.local != nil && p.local.holdsRead(&r.dest, r.req):
 		case r.req.Code != proto.CodeGet && r.req.Code != proto.CodeTTL:
 			p.rangeRead(r.dest, r.req, at)
 		case p.get(r.dest, r.req):

@@ -40,6 +40,7 @@ type partition struct {
 	caches    *clientCaches         // nil unless Redis clients track its keys
 	txns      *transactions.Primary // nil unless it is a primary that has or may have transactions
 	held      *heldReads            // nil unless reads have had to wait for overdue writes
+	local     *localReads           // nil unless its table has had local reads
 	life      driver.Life
 	pending   pendingWork
 	role      consensus.Role // at the last change
@@ -50,7 +51,6 @@ type partition struct {
 	writes    writepath.Writer
 	committed apply.Queue // the store, and what it lacks
 	slowAfter int64       // nanoseconds from which on a request is explained in the slow log
-	removal   removal
 	hotReads  hotkey.Counter
 	hotWrites hotkey.Counter
 	meter     meter.Meter
@@ -77,6 +77,7 @@ type partition struct {
 	// As one of several members.
 	reigns    int   // how often it ceased to be primary
 	idleSince int64 // loop time in nanoseconds; when it became inactive
+	removal   removal
 	learners  catchup.Learners
 	install   installation
 	archived  archive.Position
@@ -177,7 +178,7 @@ func (p *partition) mayAnswer(now int64) permission {
 	return permission{strict: strict, backup: strict || p.mayReadAt(true, now)}
 }
 
-func (m permission) read(backup bool) bool { return m.strict || backup && m.backup }
+func (m permission) read(mode readMode) bool { return m.strict || mode == backupRead && m.backup }
 
 // Readable is the store, if the replica takes part in anything.
 func (p *partition) Readable() engine.Store {

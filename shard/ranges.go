@@ -13,6 +13,7 @@ import (
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/request/readlane"
+	"pegasus/shard/internal/request/secondaryread"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/transactions"
 )
@@ -25,7 +26,8 @@ var loopBudget = engine.SliceLimit{MaxRows: 256, MaxTime: 300 * time.Microsecond
 type rangeJob struct {
 	oneStore
 	call      session.Call
-	backup    bool // the client takes an answer that may be old
+	mode      readMode
+	ballot    proto.Ballot // at its start
 	read      rrdb.Read
 	began     int64         // first look, in memory; this and the following on the node's clock
 	submitted int64         // to the lane; 0 = was not needed
@@ -78,6 +80,9 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request, at int64) {
 		env = p.envAt(at)
 	}
 	env.Follow(follows)
+	if req.Local {
+		p.local.completeEnv(env)
+	}
 	if req.Code == proto.CodeRedisRead {
 		read, err = redis.NewRead(store, p.Cached(store), env, req.Args)
 	} else {
@@ -97,9 +102,9 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request, at int64) {
 // run gives a read its first slice on the loop and sends it to the lane when that was not enough.
 func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read, judged uint32) {
 	job := rangeJob{
-		oneStore: oneStore{p}, call: *c, backup: req.Backup, read: read, limit: p.env.Limits.IterationTime,
+		oneStore: oneStore{p}, call: *c, mode: readModeOf(req), read: read, limit: p.env.Limits.IterationTime,
 		timeout: time.Duration(req.TimeoutMS) * time.Millisecond, argBytes: len(req.Args), changes: p.caches.changes(),
-		judged: judged,
+		judged: judged, ballot: p.replica.Ballot(),
 	}
 	read.Allow(membudget.Free)
 	job.began = p.shard.recent()
@@ -194,7 +199,7 @@ func (j *rangeJob) answer() (bytes int) {
 	p, sh := j.partition, j.partition.shard
 	defer j.returnRoom()
 	now := sh.clock()
-	if !p.mayReadAt(j.backup, now) || j.watched && p.txns.Spoils(j.watch) || p.txns.Outdates(&j.timing) || j.outdated(now) {
+	if !j.mayAnswer(now) {
 		j.discard()
 		return 0
 	}
@@ -214,6 +219,9 @@ func (j *rangeJob) answer() (bytes int) {
 	bytes = j.reply()
 	p.account.Reads.Charge(fairshare.TransferTime(bytes))
 	sh.stats.Ranges++
+	if j.mode == localRead {
+		p.local.count(secondaryread.Answered, bytes)
+	}
 	if r, ok := j.read.(redis.Inspected); ok {
 		sh.mutations.Keyspace.Add(r.Lookups())
 	}
@@ -230,6 +238,16 @@ func (j *rangeJob) answer() (bytes int) {
 		p.StoreFailed(j.err)
 	}
 	return bytes
+}
+
+// mayAnswer reports whether the result may be returned at now, a fresh reading of the clock.
+func (j *rangeJob) mayAnswer(now int64) bool {
+	p := j.partition
+	if j.mode == localRead {
+		return p.local.allowsRange(j, now)
+	}
+	return p.mayReadAt(j.mode == backupRead, now) && !(j.watched && p.txns.Spoils(j.watch)) &&
+		!p.txns.Outdates(&j.timing) && !j.outdated(now)
 }
 
 // outdated reports whether the read's view of the store does not belong to its time.

@@ -15,6 +15,7 @@ import (
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/request/lookup"
 	"pegasus/shard/internal/request/readlane"
+	"pegasus/shard/internal/request/secondaryread"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -26,7 +27,7 @@ type getCall struct {
 	call    session.Call
 	ttl     bool
 	precise bool // from the Redis port, where keys expire to the millisecond
-	backup  bool // the client takes an answer that may be old
+	mode    readMode
 	// A timed get judges expiry by an earlier time than that of the turn. at has the low bits of
 	// its Unix milliseconds, which fit into the padding.
 	timed bool
@@ -69,7 +70,7 @@ func (p *partition) get(d session.Dest, req *proto.Request) (waits bool) {
 		p.shard.runGets()
 	}
 	gets.Add(&p.records, key, getCall{
-		p: p, call: session.Call{Dest: d, To: req.ReplyTo()}, ttl: req.Code == proto.CodeTTL, backup: req.Backup,
+		p: p, call: session.Call{Dest: d, To: req.ReplyTo()}, ttl: req.Code == proto.CodeTTL, mode: readModeOf(req),
 		precise: redis.IsStringArg(req.Args, key),
 	})
 	p.note(workRead)
@@ -107,9 +108,15 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 		if g.timed {
 			env = p.envAt(g.time(p.nowMillis()))
 		}
+		refused := !answers.may.read(g.mode)
+		if g.mode == localRead {
+			refused = !p.local.allowsGet(env, outcome, value, now)
+			p.local.completeEnv(env)
+		} else if outcome == engine.NotFound && (g.timed || p.writes.LiveUntil() != 0) {
+			refused = refused || p.compactedSince(env.NowEpoch, now)
+		}
 		switch {
-		case !answers.may.read(g.backup),
-			outcome == engine.NotFound && (g.timed || p.writes.LiveUntil() != 0) && p.compactedSince(env.NowEpoch, now):
+		case refused:
 			sh.replies.Fail(&g.call, proto.ErrInvalidState)
 			continue
 		case outcome == engine.WouldBlock:
@@ -121,6 +128,9 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 			continue
 		case !p.answerGet(g, env, outcome, value, b.Err(i)):
 			continue
+		}
+		if g.mode == localRead {
+			p.local.count(secondaryread.Answered, len(key)+len(value))
 		}
 		if p.caches != nil && g.precise && outcome == engine.Found {
 			p.caches.got(key, value, env)

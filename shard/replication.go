@@ -76,8 +76,10 @@ func (sh *Shard) takeMessage(from proto.NodeID, m *proto.ReplMessage, owned bool
 		}
 	case (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) && !p.hasLogRoom(len(m.Batch)):
 		// The sender repeats it, and does without this member when the log stays full.
+	case m.Type == proto.ReplReadLeaseRequest:
+		p.local.grant(from, m)
 	default:
-		if len(m.Batch) > 0 && !owned {
+		if len(m.Batch) > 0 && !owned && m.Type != proto.ReplReadLeaseGrant { // its terms are copied
 			m.Batch = append(sh.applying.Get(len(m.Batch)), m.Batch...)
 		}
 		p.step(&consensus.Event{Kind: consensus.EventMessage, Node: from, Message: m})
@@ -181,6 +183,7 @@ func (p *partition) roleChanged() {
 		p.Propose()       // what is held is refused, and not left to a later reign
 		p.note(workWrite) // so is what waits for this primary
 	}
+	p.local.roleChanged()
 	p.recordCurrentPrimary() // a drain may close the replica before the next periodic call
 	switch p.replica.Role() {
 	case consensus.Inactive:
@@ -359,6 +362,9 @@ func (p *partition) tick() {
 		p.unquiesce()
 	case p.life.Open():
 		p.step(&consensus.Event{Kind: consensus.EventTick})
+		if p.local != nil && p.local.holder != nil {
+			p.local.renew()
+		}
 		if p.committed.Len() > 0 {
 			p.note(workCommit) // it may have been gathered for long enough
 			p.unquiesce()

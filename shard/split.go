@@ -82,7 +82,7 @@ func (p *partition) splitView() split.View {
 	return split.View{
 		Now: p.shard.loop.Now(), Primary: p.life.Open() && p.replica.Role() == consensus.Primary, Ballot: p.replica.Ballot(),
 		Prepared: p.replica.Prepared(), Committed: p.replica.Committed(),
-		Writing: !p.writes.Quiet() || !p.backlog.empty(),
+		Writing: !p.writes.Quiet() || !p.backlog.empty(), ReadLeases: p.replica.ReadLeasesRun(p.shard.recent()),
 	}
 }
 
@@ -95,6 +95,7 @@ func (p *partition) beginSplit() {
 	parent := split.Begin(p.splitView(), p.gpid, p.shard.node.id, p.replica.State().Config.Secondaries, p.partitions(), p.app.PartitionCount, &out)
 	if parent != nil {
 		p.split = &parentSplit{Parent: parent, p: p}
+		p.local.updateOffer()
 		p.split.carryOut(&out)
 		p.shard.loop.After(split.Retry, p.split.watch)
 	}

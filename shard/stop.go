@@ -53,6 +53,7 @@ func (*drain) deliver(sh *Shard) {
 	sh.queues.Flush()
 	for _, p := range sh.partitions {
 		p.scanners.CloseAll()
+		p.local.release()
 		p.compact.Abort()
 		p.migrating.abandon()
 		p.writes.FailQueue(proto.ErrInvalidState)

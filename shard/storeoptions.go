@@ -54,6 +54,9 @@ func (p *partition) updateStoreOptions() {
 
 // openedStore initializes the partition's state from a newly opened store.
 func (p *partition) openedStore(store engine.Upkeep) {
+	if p.local != nil {
+		p.local.holder = nil // it knows the compactions of the former store
+	}
 	p.integrity.track(store)
 	p.tuned = store.Tuning()
 	p.compact.Opened(store.CompactedAt())

@@ -3,6 +3,7 @@ package shard
 import (
 	"time"
 
+	"pegasus/consensus/localread"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/tokenbucket"
@@ -67,13 +68,33 @@ func (l *rateLimits) Read(now, second int64, req *proto.Request, delayed bool) t
 	default:
 		v = l.reads.take(second, 1, req.TimeoutMS)
 	}
-	if v.Err == proto.ErrOK && v.After == 0 && l.readBytes.PerSecond > 0 {
-		l.readBytes.Refill(now)
-		if l.readBytes.Tokens <= 0 {
-			v.Err = proto.ErrBusy
-		}
+	if v.Err == proto.ErrOK && v.After == 0 && !l.hasReadBytes(now) {
+		v.Err = proto.ErrBusy
 	}
 	return v
+}
+
+// LocalRead reports whether a secondary may answer a read. Beyond the share of one of so many
+// members it leaves reads to the primary, which delays or rejects them.
+func (l *rateLimits) LocalRead(now, second int64, members int32) bool {
+	return l.hasReadBytes(now) && l.reads.take(second, int64(max(members, 1)), 0) == throttleVerdict{}
+}
+
+// Charge counts the reads of a secondary, and reports whether the limit by size allows more. The
+// primary may have used up this second already, so their number counts for the next one.
+func (l *rateLimits) Charge(now, second int64, u localread.Usage) bool {
+	l.reads.advance(second)
+	l.reads.carried += u.Reads
+	l.readBytes.Tokens -= u.Bytes
+	return l.hasReadBytes(now)
+}
+
+func (l *rateLimits) hasReadBytes(now int64) bool {
+	if l.readBytes.PerSecond == 0 {
+		return true
+	}
+	l.readBytes.Refill(now)
+	return l.readBytes.Tokens > 0
 }
 
 // Write checks a write of so many bytes against the limit by number, then against that by size.
@@ -92,6 +113,15 @@ type rateCounter struct {
 	rule          tableenv.Throttle
 	delay, reject int64 // units of this replica per second
 	second, used  int64
+	carried       int64 // units that count for the next second
+}
+
+func (c *rateCounter) advance(second int64) {
+	if second == c.second+1 {
+		c.second, c.used, c.carried = second, c.carried, 0
+	} else if second != c.second {
+		c.second, c.used, c.carried = second, 0, 0
+	}
 }
 
 func newRateCounter(rule tableenv.Throttle, partitions int32) rateCounter {
@@ -105,9 +135,7 @@ func (c *rateCounter) take(second, units int64, timeoutMS int32) throttleVerdict
 	if !c.rule.Set() {
 		return throttleVerdict{}
 	}
-	if second != c.second {
-		c.second, c.used = second, 0
-	}
+	c.advance(second)
 	late := func(by time.Duration) time.Duration {
 		if timeoutMS > 0 {
 			by = min(by, time.Duration(timeoutMS)*time.Millisecond/2)

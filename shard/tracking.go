@@ -85,6 +85,11 @@ func trackAtPrimary(p *partition, r *tracking.Request, reply func(*tracking.Resp
 		reply(&tracking.Response{})
 		return
 	}
+	// A broadcast reports the expiry of the keys that anybody has read, so the primary takes all reads.
+	if len(r.Prefixes) > 0 && !p.local.endLeases() {
+		p.shard.loop.After(leasePause, func() { serveTracking(p, r, reply) })
+		return
+	}
 	if c == nil {
 		c = newClientCaches(p)
 	}

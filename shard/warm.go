@@ -71,7 +71,7 @@ func (w *warmer) add(p *partition) {
 func (p *partition) warm() uint64 {
 	sum := uint64(p.life.State()) + p.writes.WarmSelf() + p.committed.Warm() + uint64(p.slowAfter) + p.hotReads.Warm() +
 		p.hotWrites.Warm() + p.records.Warm() + uint64(p.env.NowEpoch) + uint64(p.env.Limits.ScanMaxIter) + uint64(p.settings.DefaultTTL) +
-		uint64(p.env.Version) + uint64(p.env.RedisEvents) + p.env.KeyCache.Warm()
+		uint64(p.env.Version) + uint64(p.env.MaxMemory) + uint64(p.env.RedisEvents) + p.env.KeyCache.Warm()
 	if p.settings.Rules != nil {
 		sum++
 	}
@@ -132,6 +132,7 @@ func (sh *Shard) everyPartition(list []*partition) []*partition {
 // gradually calls do for every partition of the list, which is not to be changed meanwhile, and then then. Those that were closed meanwhile
 // are among them.
 func (sh *Shard) gradually(list []*partition, do func(*partition), then func()) {
+	sh.clock() // a tick must not be older than a message that this turn has taken
 	for began := sh.loop.ReadClock(); len(list) > 0; {
 		some := list[:min(warmAhead, len(list))]
 		if sh.cold() {

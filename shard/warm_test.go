@@ -33,6 +33,7 @@ func TestWarmFields(t *testing.T) {
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.NowEpoch),
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.Limits) + unsafe.Offsetof(p.env.Limits.ScanMaxIter),
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.Version),
+		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.MaxMemory),
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.RedisEvents),
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.KeyCache),
 		unsafe.Offsetof(p.settings) + unsafe.Offsetof(p.settings.DefaultTTL),

@@ -30,7 +30,9 @@ package apply
 
 import (
 	"errors"
+	"iter"
 	"slices"
+	"sort"
 	"time"
 
 	"pegasus/consensus"
@@ -480,6 +482,21 @@ func (q *Queue) Visible(committed proto.Decree) proto.Decree {
 		return committed
 	}
 	return min(committed, q.store.AppliedDecree())
+}
+
+// Behind reports whether a read after Settled may miss committed mutations.
+func (q *Queue) Behind() bool { return len(q.list) > 0 && (q.state != flowing || q.ingestions > 0) }
+
+// After yields the batches of the queued mutations after a decree.
+func (q *Queue) After(d proto.Decree) iter.Seq2[proto.Decree, []byte] {
+	return func(yield func(proto.Decree, []byte) bool) {
+		first := sort.Search(len(q.list), func(i int) bool { return q.list[i].Decree > d })
+		for _, m := range q.list[first:] {
+			if !yield(m.Decree, m.Batch) {
+				return
+			}
+		}
+	}
 }
 
 // Stalled reports whether the store has a write stall.

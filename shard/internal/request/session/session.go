@@ -98,7 +98,7 @@ func (st *State) Received(req *proto.Request) (known bool) {
 	if parks(req.Code) {
 		st.parked++
 	}
-	st.backups = st.backups || req.Backup
+	st.backups = st.backups || req.Backup || req.Local
 	return st.served && !st.backups
 }
 

@@ -18,6 +18,7 @@ type Settings struct {
 	DefaultTTL   uint32 // seconds, 0 = none
 	ValidateHash bool
 	NoBlockCache bool // reads do not fill the block cache
+	LocalReads   bool // proto.EnvLocalReads
 	Rules        *engine.Rules
 
 	ReadThrottle   Throttle // requests per second
@@ -92,6 +93,7 @@ func Parse(envs map[string]string) Settings {
 		ReadBytes:      e.readBytes("replica.read_throttling_by_size"),
 		ValidateHash:   e.flag("replica.split.validate_partition_hash", false),
 		NoBlockCache:   !e.flag("replica.rocksdb_block_cache_enabled", true),
+		LocalReads:     e.flag(proto.EnvLocalReads, false),
 		RawLoads:       e.flag("redis.raw_loads", false),
 		RedisNumbered:  e.flag(proto.EnvRedisNumbered, false),
 		Rules:          ParseRules(envs["user_specified_compaction"]),
