@@ -28,7 +28,7 @@ func (r *Replica) calmPrimary() bool {
 	}
 	for _, p := range r.peers {
 		if p.drop || p.acked != r.prepared || p.next != r.prepared+1 || p.applied != r.committed || !r.knows(p, r.leases.Term(p.node)) ||
-			p.delay.slow != 0 {
+			p.delay.slow != 0 || !r.reads.offered && r.now < p.grant.until {
 			return false
 		}
 	}

@@ -23,6 +23,8 @@ type readLeases struct {
 	id uint64
 	// earlierUntil is the time by which the known read leases of earlier ballots have ended.
 	earlierUntil int64
+	// stoppedAt is the time of the last event that showed a primary with read leases to have stopped.
+	stoppedAt int64
 	// offered is true while the driver lets this replica grant leases as a primary.
 	offered bool
 	held    readLease
@@ -170,16 +172,22 @@ func (r *Replica) endReadLeases(out *Effects) bool {
 
 // inheritReadLeases precedes a change of the ballot, which forgets the grants and the held lease.
 func (r *Replica) inheritReadLeases() {
-	if !bug(ForgetOwnReadLeases) && !bug(AskDuringReadLease) && !bug(GrantWhileAsking) {
+	if !bug(ForgetOwnReadLeases) {
 		r.awaitReadLeases(r.grantedUntil())
 	}
-	r.reads.held = readLease{}
+	if !bug(ReadLeaseAcrossBallots) {
+		r.reads.held = readLease{}
+	}
 }
 
 // awaitStoppedPrimaries starts the wait for the read leases of the primaries that have stopped,
-// whose promises are left without a node. That takes a tick, because the time of a message's event
-// may be from before it was sent.
+// whose promises are left without a node. That takes a tick with a newer reading of the clock,
+// because the time of a message's event may be from before it was sent.
 func (r *Replica) awaitStoppedPrimaries() {
+	if r.now == r.reads.stoppedAt {
+		r.unticked = r.promiseTo(proto.NodeID{}) != nil
+		return
+	}
 	before := len(r.promises)
 	r.promises = slices.DeleteFunc(r.promises, func(p promise) bool { return p.node.IsZero() })
 	if len(r.promises) < before {

@@ -349,7 +349,7 @@ func (r *Replica) released(node proto.NodeID, b proto.Ballot, out *Effects) {
 	for i := range r.promises {
 		if p := r.promises[i]; p.node == node && (p.ballot < b || bug(ReleaseAtOnce)) {
 			if p.readLeases && !bug(ReleaseEndsReadLeases) {
-				r.promises[i] = promise{} // see awaitStoppedPrimaries
+				r.promises[i], r.reads.stoppedAt = promise{}, r.now // see awaitStoppedPrimaries
 				return
 			}
 			r.promises = append(r.promises[:i], r.promises[i+1:]...)
