@@ -41,3 +41,14 @@ func TestDatabasesWithAnotherLayoutAreNamed(t *testing.T) {
 		t.Errorf("without a requested layout: %q", got)
 	}
 }
+
+func TestOnlyTheSpreadDatabaseHasLocalReads(t *testing.T) {
+	for _, o := range []Options{{SpreadDatabase: true, Tables: DefaultTables}, {DevDatabases: true}} {
+		for _, spec := range o.tables(nil) {
+			want := o.SpreadDatabase && spec.Name == "db0"
+			if got := spec.Envs[proto.EnvLocalReads] == "true"; got != want {
+				t.Errorf("%+v: table %s has local reads: %v", o, spec.Name, got)
+			}
+		}
+	}
+}

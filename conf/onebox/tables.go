@@ -29,7 +29,9 @@ func (o *Options) tables(existing []proto.AppInfo) (specs []clientlib.TableSpec)
 		specs = append(specs, clientlib.TableSpec{Name: t.Name, Partitions: int32(t.Partitions), Replicas: int32(t.Replicas)})
 	}
 	if o.SpreadDatabase { // last, so that the others have the same IDs as without it
-		specs = append(specs, devDatabases(SpreadLayout, 3)[0])
+		db0 := devDatabases(SpreadLayout, 3)[0]
+		db0.Envs[proto.EnvLocalReads] = "true"
+		specs = append(specs, db0)
 	}
 	return specs
 }
@@ -109,7 +111,12 @@ func declined(err error) bool {
 
 func (c *Cluster) createTable(ctx context.Context, client *clientlib.Client, t clientlib.TableSpec) error {
 	t.Replicas, t.IfMissing = int32(c.members(int(t.Replicas))), true
-	if _, err := client.CreateTable(ctx, t); err != nil {
+	_, err := client.CreateTable(ctx, t)
+	if errors.Is(err, proto.ErrNotImplemented) && t.Envs[proto.EnvLocalReads] != "" {
+		delete(t.Envs, proto.EnvLocalReads) // the cluster version is too low, and the table can do without
+		_, err = client.CreateTable(ctx, t)
+	}
+	if err != nil {
 		return fmt.Errorf("onebox: create table %s with %d partitions: %w", t.Name, t.Partitions, err)
 	}
 	return nil
