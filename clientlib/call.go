@@ -44,13 +44,17 @@ type Call struct {
 	node     *node
 	heard    uint64 // answers of meta when the table was found to be gone, plus 1
 	cause    error  // of the last failed attempt
-	seq      int32  // in conn, guarded by its lock
 	hedged   bool   // a second attempt was made, or will not be
 	canceled atomic.Pointer[error]
 	conn     atomic.Pointer[conn] // where it is, or was last, in flight
 	parked   parking
 	write    writeState
 	heldAt   *conn // counts the write in quota.held
+
+	// seq is the sequence number in conn. A cancellation may read it while the call moves to another.
+	seq atomic.Int32
+	// localUntil is when the attempt at a secondary is given up; 0 for an attempt at the primary.
+	localUntil time.Duration
 }
 
 // target is where the ends of attempts go: a table, or whoever asked one server.
@@ -129,7 +133,7 @@ func (c *Call) prepare(to target, client *Client) (now time.Duration) {
 	now = client.now()
 	c.target, c.table, c.Err, c.cause = to, nil, nil, nil
 	c.attempts, c.begun, c.deadline, c.part, c.version, c.heard = route.Attempts{}, now, now+timeout, -1, 0, 0
-	c.hedged, c.write = false, writeState{}
+	c.hedged, c.write, c.localUntil = false, writeState{}, 0
 	if c.canceled.Load() != nil {
 		c.canceled.Store(nil)
 	}

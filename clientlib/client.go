@@ -53,6 +53,11 @@ type Options struct {
 	// hundred); the first answer counts. What a secondary answers may be older than what was read or written before, so 0,
 	// the default, turns it off.
 	Hedge float64
+	// ReadFrom chooses the members that answer reads on tables with the setting replica.local_reads.
+	// Reads are linearizable with every choice. Default: ReadFromPrimary.
+	ReadFrom ReadFrom
+	// Zone is the node.zone of the servers that are nearest to this client. ReadFromNearest needs it.
+	Zone string
 	// Compressor changes values on their way to and from the servers. Default: none.
 	Compressor Compressor
 	// Observer is told what happens, for metrics. Default: none.
@@ -134,6 +139,9 @@ func (o *Options) ensureDefaults() (err error) {
 	}
 	if o.Hedge < 0 || o.Hedge > 1 {
 		return fmt.Errorf("clientlib: share of hedged reads %v is not between 0 and 1", o.Hedge)
+	}
+	if err := o.checkReadFrom(); err != nil {
+		return err
 	}
 	if o.MaxFrame <= 0 {
 		o.MaxFrame = frameLimit
@@ -262,13 +270,9 @@ func (c *Client) prune() {
 	c.mu.Lock()
 	for _, t := range c.tables {
 		if r := t.routing.Load(); r != nil {
-			for _, n := range r.nodes {
-				if n != nil {
-					n.unused = false
-					if n.whole != nil {
-						n.whole.unused = false
-					}
-				}
+			markUsed(r.nodes)
+			for i := range r.readers {
+				markUsed(r.readers[i].nodes)
 			}
 			if c.opt.hedging() && r.m != nil {
 				for i := range r.m.Entries {
@@ -295,6 +299,16 @@ func (c *Client) prune() {
 			delete(c.nodes, n.address)
 			c.mu.Unlock()
 			n.close()
+		}
+	}
+}
+
+// markUsed keeps prune from forgetting nodes. REQUIRES: the client's lock is held.
+func markUsed(nodes []*node) {
+	for _, n := range nodes {
+		if n != nil {
+			n.unused = false
+			n.server().unused = false
 		}
 	}
 }

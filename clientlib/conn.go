@@ -169,15 +169,20 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 			break
 		}
 	}
-	s.call, s.seq, s.at, call.seq = call, c.seq, now, c.seq
+	s.call, s.seq, s.at = call, c.seq, now
+	call.seq.Store(c.seq)
 	s.reached = c.window.reached
-	if c.inflight == 0 || call.deadline < c.earliest {
-		c.earliest = call.deadline
+	if c.inflight == 0 || call.attemptDeadline() < c.earliest {
+		c.earliest = call.attemptDeadline()
 	}
 	c.inflight++
 	q.inflight++
 	alone := c.inflight == 1
+	mark := len(c.out)
 	c.frame(call.Code, g, timeout, call.Hash, &call.write.id, call.Args, backup)
+	if call.local() {
+		proto.MarkLocalRead(c.out, mark)
+	}
 	c.offerRoom()
 	c.send()
 	if alone {
@@ -336,7 +341,7 @@ func (c *conn) takeMoved(t *Table, moved func(*Call) bool) (calls []*Call) {
 // cancel ends the call if it is in flight here.
 func (c *conn) cancel(call *Call, cause error) bool {
 	c.mu.Lock()
-	s := &c.slots[int(call.seq)&(len(c.slots)-1)]
+	s := &c.slots[int(call.seq.Load())&(len(c.slots)-1)]
 	mine := s.call == call
 	if mine {
 		if errors.Is(cause, context.DeadlineExceeded) {
@@ -361,12 +366,14 @@ func (c *conn) expire(now time.Duration) {
 		for i := range c.slots {
 			switch s := &c.slots[i]; {
 			case s.call == nil:
-			case s.call.deadline < now:
-				c.window.expired(s.seq, s.reached)
+			case s.call.attemptDeadline() < now:
+				if s.call.deadline < now {
+					c.window.expired(s.seq, s.reached)
+				}
 				late = append(late, c.release(s))
 				c.abandoned = c.arrived.Load() + 1
 			default:
-				c.earliest = min(c.earliest, s.call.deadline)
+				c.earliest = min(c.earliest, s.call.attemptDeadline())
 			}
 		}
 	}

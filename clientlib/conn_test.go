@@ -113,6 +113,13 @@ func TestOperationAllocatesItsResult(t *testing.T) {
 	if get != 1 {
 		t.Errorf("%v allocations per get, want that of the value", get)
 	}
+	r.readers = []readers{{nodes: []*node{c.node}}}
+	get = operation(proto.CodeGet, (&proto.ReadResponse{Value: value}).AppendResult,
+		func(p *pending) error { return p.encodeKey(key, key) },
+		func(p *pending) error { _, err := p.decodeGet(nil); return err })
+	if turns := r.readers[0].turn.Load(); get != 1 || turns == 0 {
+		t.Errorf("%v allocations per get in %d at a secondary, want that of the value", get, turns)
+	}
 	set := operation(proto.CodePut, (&proto.UpdateResponse{}).AppendResult,
 		func(p *pending) error { return p.encodeSet(nil, key, key, value, expireAt(time.Hour)) },
 		func(p *pending) error { return p.decodeUpdate() })

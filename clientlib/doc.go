@@ -27,6 +27,11 @@
 // Table.Txn checks, reads and writes any records of a table atomically, in one request.
 // Table.Update does so for a function, which it runs again after a conflict.
 //
+// # Reads from secondaries
+//
+// On a table with the setting replica.local_reads, Options.ReadFrom sends reads to the nearest member
+// of a partition, or to all in turn. They stay linearizable.
+//
 // # Errors
 //
 // Every error is of one of three classes, by errors.Is:

@@ -45,7 +45,7 @@ func (h *hedger) among(n int) int {
 
 // hedging tells whether the latency of the call, which ended with err, counts for the delay.
 func (c *Call) hedging(err error) bool {
-	return err == nil && c.table != nil && c.table.client.opt.hedging() && mayHedge(c.Code)
+	return err == nil && c.table != nil && c.table.client.opt.hedging() && mayHedge(c.Code) && !c.local()
 }
 
 // mayHedge tells which requests a secondary may answer, and again.
@@ -89,7 +89,7 @@ func (c *conn) hedge(now time.Duration) {
 		for i := range c.slots {
 			s := &c.slots[i]
 			call := s.call
-			if call == nil || call.hedged || call.table == nil || !mayHedge(call.Code) {
+			if call == nil || call.hedged || call.table == nil || !mayHedge(call.Code) || call.local() {
 				continue
 			}
 			if d, ok := call.table.hedge.delay(); !ok || now-s.at < d || !call.table.hedge.spend() {

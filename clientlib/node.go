@@ -23,6 +23,9 @@ type node struct {
 	unused   bool                 // nobody has asked for it since Client.prune looked; guarded by the client's lock
 	overdue  atomic.Bool          // a meta server exceeded route.MetaPatience, and has neither answered nor accepted a connection since
 	backlogs [quotaCount]backlog  // what waits for room in the pipeline
+	// avoidUntil is when a server that has failed as a secondary gets local reads again. It is kept
+	// in the node of the common port.
+	avoidUntil atomic.Int64
 
 	mu       sync.Mutex
 	circuit  route.Circuit

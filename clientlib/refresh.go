@@ -212,7 +212,7 @@ func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
 			lookAt: now + t.rnd.Spread(lookEvery),
 		}
 		if next.m != nil {
-			next.nodes = c.nodesOf(next.m)
+			next.nodes, next.readers = c.nodesOf(next.m), c.readersOf(next.m, &t.rnd)
 			if old != nil {
 				next.ids = old.ids
 			}
@@ -291,16 +291,20 @@ func (t *Table) repeatMoved(cn *conn, moved func(*Call) bool) {
 func (c *Client) nodesOf(m *route.Map) []*node {
 	nodes := make([]*node, len(m.Entries))
 	for i := range m.Entries {
-		at := m.Entries[i].Primary
-		if at == "" {
-			continue
-		}
-		nodes[i] = c.node(at)
-		if shard := m.Shard(at, int32(i)); shard != at {
-			nodes[i] = c.shardNode(shard, nodes[i])
+		if at := m.Entries[i].Primary; at != "" {
+			nodes[i] = c.memberNode(m, at, int32(i))
 		}
 	}
 	return nodes
+}
+
+// memberNode returns the node at which a server wants the requests for a partition.
+func (c *Client) memberNode(m *route.Map, address string, part int32) *node {
+	whole := c.node(address)
+	if shard := m.Shard(address, part); shard != address {
+		return c.shardNode(shard, whole)
+	}
+	return whole
 }
 
 // queryConfig asks for the configurations of some partitions of a table, all if none is named. Errors of the meta leader

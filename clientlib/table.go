@@ -42,6 +42,7 @@ type routing struct {
 	lookAt  time.Duration // from then on a request has meta asked whose the name is; 0: none does
 	answers uint64        // of meta, so far
 	nodes   []*node       // by partition: where its primary wants requests; nil when there is none
+	readers []readers     // by partition; nil when all reads go to the primaries
 	ids     writeIDs
 }
 
@@ -158,6 +159,7 @@ const roomPause = 5 * time.Millisecond
 // try makes an attempt. It returns true when there was no room for the first one, with which the call has ended.
 func (t *Table) try(call *Call, now time.Duration, first bool) (full bool) {
 	r := t.routing.Load()
+	call.localUntil = 0
 	if r.gone != proto.ErrOK {
 		t.waitForTable(call, r)
 		return false
@@ -175,6 +177,9 @@ func (t *Table) try(call *Call, now time.Duration, first bool) (full bool) {
 			call.end(call.failure(ErrUnknownOutcome, err))
 			return false
 		}
+	}
+	if first && r.readers != nil && t.tryLocal(call, r, part, now) {
+		return false
 	}
 	n := r.nodes[part]
 	call.part, call.version, call.node = part, r.m.Version, n
@@ -244,6 +249,10 @@ func (t *Table) waitForTable(call *Call, r *routing) {
 
 // ended decides what becomes of a call after an attempt.
 func (t *Table) ended(call *Call, how route.Outcome, code proto.ErrCode, cause error) {
+	if call.local() {
+		t.endedLocal(call, how, code)
+		return
+	}
 	if how == route.Replied {
 		if code == proto.ErrOK {
 			t.finish(call, nil)

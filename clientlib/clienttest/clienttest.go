@@ -74,6 +74,8 @@ type Cluster struct {
 	noIDs     bool
 	started   time.Time
 
+	zones []string // by replica server; nil unless EnableLocalReads was called
+
 	door atomic.Pointer[login.Authenticator]
 
 	shardPort int32 // that replica servers announce for their only shard, 0 for none
@@ -311,7 +313,7 @@ func (c *Cluster) admit(node int, req *proto.Request) proto.ErrCode {
 	switch {
 	case part == nil:
 		return proto.ErrObjectNotFound
-	case req.Backup:
+	case req.Backup, req.Local && c.zones != nil:
 		return proto.ErrOK
 	case c.primaryOf(req.GPID.Part) != node:
 		return proto.ErrInvalidState

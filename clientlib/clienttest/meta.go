@@ -153,10 +153,22 @@ func (c *Cluster) config(ask *proto.QueryCfgRequest) *proto.QueryCfgResponse {
 		}
 		resp.Partitions = append(resp.Partitions, pc)
 	}
-	if c.shardPort > 0 && ask.WantShards != nil && *ask.WantShards {
-		for _, s := range c.servers[c.metas:] {
+	if (c.shardPort > 0 || c.zones != nil) && ask.WantShards != nil && *ask.WantShards {
+		resp.LocalReads = c.zones != nil
+		for i, s := range c.servers[c.metas:] {
 			resp.Shards = append(resp.Shards, proto.ServerShards{Server: s.address(), Count: 1, First: c.shardPort})
+			if i < len(c.zones) {
+				resp.Shards[i].Zone = c.zones[i]
+			}
 		}
 	}
 	return resp
+}
+
+// EnableLocalReads makes all tables behave as with the setting replica.local_reads, and puts the
+// first replica servers into the given zones.
+func (c *Cluster) EnableLocalReads(zones ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.zones = append([]string{}, zones...)
 }

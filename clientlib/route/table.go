@@ -50,6 +50,9 @@ type Table struct {
 	futile  int           // questions in a row that brought nothing new
 	since   time.Duration // when the first of them ended
 
+	surveyed time.Duration // when the last question began that was answered for all partitions
+	survey   bool          // the question under way, or the last one, is a look at all partitions
+
 	opened time.Duration // when the table was looked up last
 	opens  int           // how many times in a row, with less than askMost in between
 }
@@ -130,9 +133,11 @@ func (t *Table) Next(now time.Duration) (q Question, wait time.Duration, ok bool
 		return Question{}, t.due - now, false
 	}
 	t.asking, t.began = true, now
-	t.asked = nil
+	t.asked, t.survey = nil, false
 	switch {
 	case t.all || t.m == nil:
+	case len(t.wanted) == 0 && t.m.LocalReads && now-t.surveyed >= t.m.surveyEvery():
+		t.survey = true
 	case len(t.wanted) == 0:
 		t.asked = onlyLook
 	case 2*len(t.wanted) <= len(t.m.Entries):
@@ -190,6 +195,9 @@ func (t *Table) Answer(now time.Duration, resp *proto.QueryCfgResponse) (changed
 		return false, err
 	}
 	t.asking, t.m, t.known = false, next, t.began
+	if t.asked == nil {
+		t.surveyed = t.began
+	}
 	changed = t.gone != proto.ErrOK || news(old, next)
 	t.gone, t.missing = proto.ErrOK, proto.ErrOK
 	if changed || !t.looked() { // requests that are refused need not wait for a look
@@ -211,7 +219,7 @@ func (t *Table) Failed() time.Duration { return t.failed }
 func (t *Table) missed(now time.Duration) {
 	t.asking = false
 	t.refused = t.refused || t.serious
-	if t.asked == nil {
+	if t.asked == nil && !t.survey {
 		t.all = true
 	}
 	if !t.looked() {
@@ -223,7 +231,7 @@ func (t *Table) missed(now time.Duration) {
 }
 
 // looked tells whether the question under way, or the last one, is only about whose the name is.
-func (t *Table) looked() bool { return t.asked != nil && !t.serious }
+func (t *Table) looked() bool { return t.survey || t.asked != nil && !t.serious }
 
 func (t *Table) space(now time.Duration, changed bool) {
 	if changed || now-t.last > askKeen { // the last one was about something else
