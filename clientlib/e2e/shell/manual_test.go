@@ -34,7 +34,7 @@ var manualPages = strings.Fields(`
 	operate/deployment.md operate/addresses.md develop/redis-pubsub.md operate/kubernetes.md operate/sizing.md operate/overload.md operate/latency.md operate/tables.md operate/monitoring.md
 	operate/troubleshooting.md operate/storage-providers.md operate/backup.md operate/bulk-load.md operate/split.md
 	operate/duplication.md operate/meta-servers.md operate/machines.md operate/integrity.md operate/disks.md operate/network.md operate/clocks.md
-	operate/upgrades.md operate/old-releases.md operate/scaling.md operate/jobs.md`)
+	operate/upgrades.md operate/old-releases.md operate/scaling.md operate/jobs.md operate/local-reads.md`)
 
 // scriptPages have ```sh blocks, which other tests run through scripts.
 var scriptPages = []string{"operate/backup.md", "operate/bulk-load.md", "operate/split.md", "operate/duplication.md"}
