@@ -132,7 +132,7 @@ func (p *partition) settledFor(d session.Dest, req *proto.Request) engine.Store 
 		return nil
 	}
 	waited := p.committed.Len() > 0
-	if store := p.settled(); store != nil && (!waited || req.Local || p.mayRead(req.Backup)) {
+	if store := p.settled(); store != nil && (!waited || req.Local && !p.committed.Behind() || p.mayRead(req.Backup)) {
 		return store
 	}
 	p.shard.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrInvalidState)
