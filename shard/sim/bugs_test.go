@@ -29,7 +29,9 @@ func TestPlantedBugs(t *testing.T) {
 		}
 		t.Run(b.String(), func(t *testing.T) {
 			run := inSteps
-			if b == consensus.CopyUnverified {
+			if b >= consensus.ReadAfterReadLease {
+				run = withLocalReads(b, "read-lease")
+			} else if b == consensus.CopyUnverified {
 				run = inClusters(func(seed uint64) Options { return provoke(b, 2*seed) })
 			} else if b >= consensus.StallKeepsLeases {
 				run = inClusters(ending(failuresRow))
@@ -64,6 +66,7 @@ func TestPlantedBugs(t *testing.T) {
 	findWithClocks(t, seeds)
 	findWithIDs(t, seeds)
 	findWithBackups(t, seeds)
+	findWithLocalReads(t, seeds)
 }
 
 // inPairs draws the options of a run with intrusions and groups of two. Ballots are skipped when

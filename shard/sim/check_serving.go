@@ -131,8 +131,9 @@ func members(c consensus.Config) []proto.NodeID {
 
 // serving checks who acts as primary and who answers reads, against true time and the true register.
 type serving struct {
-	s     *Sim
-	reads uint64
+	s          *Sim
+	reads      uint64
+	localReads int
 }
 
 // role is told of every change of a replica's role or ballot.

@@ -81,6 +81,9 @@ func (c *client) issue() {
 	}
 	part := s.rng.IntN(s.o.Partitions)
 	o := &op{kind: opKind(s.rng.IntN(int(opKinds))), key: s.hotKey(part, s.rng.IntN(len(s.hot[part]))), client: c.id}
+	if s.o.LocalReads && s.rng.IntN(2) == 0 {
+		o.kind = opGet
+	}
 	switch o.kind {
 	case opSet:
 		s.values += valueStep
@@ -102,7 +105,9 @@ func (c *client) issue() {
 // perform begins an operation; the client goes on when it has ended.
 func (c *client) perform(o *op) {
 	c.op, c.attempts, c.deadline, c.busy = o, route.Attempts{}, c.s.q.now+clientTimeout, true
-	c.try()
+	if !c.trySecondary() {
+		c.try()
+	}
 }
 
 // try makes one attempt. What came before was certainly not executed, so the operation counts from here.

@@ -64,6 +64,13 @@
 // DrawBackups has an operator make backups throughout a storm, in every other seed with clock steps
 // (backups.go). check_cut.go compares each with the true times of the writes.
 //
+// # Reads at secondaries
+//
+// DrawLocalReads has clients read from all members (localreads.go), with the shipped read leases
+// and the dirty keys of package secondaryread. The table's setting passes through the metas. Three
+// more faults aim at the leases (leasefaults.go). check_readlease.go checks each holder after every
+// step, so a broken rule shows before a read meets it. Expiry and intents are left to serversim.
+//
 // # What the faults leave possible
 //
 // PacificA promises nothing when every copy of a partition is gone. So media damage (a wiped disk, rotten bits) strikes only a

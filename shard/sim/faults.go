@@ -92,6 +92,9 @@ var strikes = [faultCount]func(*Sim){
 	FaultLeaderCut:       during((*Sim).cutFromLeader),
 
 	FaultClockStep: (*Sim).stepClocks,
+
+	FaultLeaseChanges: (*Sim).changeUnderLease,
+	FaultLeaseSetting: (*Sim).interruptLocalReads,
 }
 
 func (s *Sim) anyNode() *node { return s.nodes[s.rng.IntN(len(s.nodes))] }
@@ -455,6 +458,9 @@ func (s *Sim) createTable() {
 		PartitionCount: int32(s.o.Partitions), ReplicaCount: int32(s.o.Replicas), AppType: "pegasus", IsStateful: true, SuccessIfExist: true,
 		Envs: map[string]string{},
 	}}
+	if s.o.LocalReads {
+		req.Options.Envs[proto.EnvLocalReads] = "true"
+	}
 	s.metas.ask(req, func(r core.Reply) {
 		resp, ok := r.Body.(*proto.CreateAppResponse)
 		s.tableMade = ok && resp.Err == proto.ErrOK

@@ -337,7 +337,7 @@ func (l *metaLink) assign(apps []proto.AppInfo, parts []proto.PartitionConfig, c
 	n := l.n
 	for i := range apps {
 		if apps[i].AppID == TableID {
-			n.dropped = apps[i].Status != proto.AppAvailable
+			n.dropped, n.localReads = apps[i].Status != proto.AppAvailable, apps[i].LocalReads()
 		}
 	}
 	named := make([]bool, len(n.media))

@@ -86,6 +86,7 @@ type node struct {
 	guest      Process
 	link       metaLink
 	dropped    bool // the table is, as far as the node knows
+	localReads bool // the table's setting, likewise
 }
 
 func newNode(s *Sim, id int) *node {
@@ -344,6 +345,9 @@ func (s *Sim) slander() {
 
 // endTurn starts what the turn made due: a log write, a chore.
 func (n *node) endTurn() {
+	if n.s.o.LocalReads && n.up {
+		n.offerReadLeases()
+	}
 	if n.s.o.Splits > 0 && n.up {
 		n.advanceSplits()
 	}

@@ -65,6 +65,12 @@ const (
 
 	FaultClockStep // the wall clocks of a minority are set forward and back, see clocksteps.go
 
+	// The faults of runs with reads at secondaries, see leasefaults.go.
+
+	FaultLeaseMessages // messages about read leases are lost, late or repeated
+	FaultLeaseChanges  // a group changes in quick succession while the holder of a lease hears nothing
+	FaultLeaseSetting  // an operator switches reads at secondaries off and on
+
 	faultCount
 
 	firstPartialFault = FaultZoneLoss
@@ -77,7 +83,7 @@ var faultNames = [faultCount]string{
 	"meta-leader", "meta-crash", "meta-outage", "meta-slow", "hand-over", "grow", "drain", "balance", "sleep", "refuse",
 	"move", "drop", "scratch", "unmount", "stall", "corrupt",
 	"zone-loss", "vanish", "dead-connections", "server-delay", "packet-loss", "stutter", "large-packets", "broken-link", "server-flap", "leader-cut",
-	"clock-step",
+	"clock-step", "lease-messages", "lease-changes", "lease-setting",
 }
 
 // String is the name used in reports.
@@ -125,6 +131,8 @@ type Options struct {
 	Scenario string
 	Once     OnceOptions
 	Backups  bool // an operator makes backups
+	// LocalReads lets secondaries answer reads.
+	LocalReads bool
 	// Only, if not empty, is the one kind of checker that looks. Runs end without it when a core breaks down or nothing moves.
 	Only string
 }

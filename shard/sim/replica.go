@@ -46,6 +46,7 @@ type replica struct {
 	transfers
 	splitState
 	backupState
+	localReader
 }
 
 // mark names a record of the log.
@@ -182,6 +183,8 @@ func (r *replica) open(log []consensus.Mutation) {
 func (r *replica) begin(restored consensus.Restored) {
 	n := r.n
 	r.opened, restored.Promises = true, n.former[r.part]
+	n.s.replicasOpened++
+	restored.ReadLeaseID = n.s.replicasOpened << 32
 	r.onDisk = restored.Committed + proto.Decree(len(restored.Log))
 	r.machine = consensus.NewReplica(gpid(r.part), n.name, consensus.Limits{Mutations: n.s.o.Window, History: 64 << 10, InFlight: 8 << 10}, restored)
 	r.applyVersion()
@@ -290,11 +293,13 @@ func (r *replica) step(ev *consensus.Event) {
 	r.receipts.roleChanged(role)
 	if r.machine.Role() != role || r.machine.Ballot() != ballot {
 		after := r.machine.State()
+		r.localReader = localReader{}
 		s.notePart(r.part, n, "is %d (1 primary, 2 secondary, 3 learner) of ballot %d, committed %d, prepared %d",
 			int64(after.Role), int64(after.Config.Ballot), int64(after.Committed), int64(after.Prepared))
 		s.serving.role(r, after.Role, after.Config.Ballot)
 		s.checkFork(r, after.Role)
 	}
+	s.serving.checkReadLeases(r.part)
 	if e.StateChanged && n.guest != nil {
 		n.guest.Changed(Replica{r})
 	}
@@ -358,6 +363,10 @@ func (n *node) transmit(part int, to proto.NodeID, m *proto.ReplMessage) {
 	from, bytes := n.name, proto.AppendReplMessage(nil, m)
 	large := n.s.net.isLarge(m, len(bytes))
 	defer n.s.net.sentReplication(n.id, n.s.slot(to))
+	if n.s.disturbs(m) {
+		n.s.toNode(n, to, large, func(o *node) { o.receiveDisturbed(from, bytes) })
+		return
+	}
 	if m.Type != proto.ReplSplit {
 		n.s.toNode(n, to, large, func(o *node) { o.receive(from, bytes) })
 		return
@@ -371,8 +380,8 @@ func (n *node) transmit(part int, to proto.NodeID, m *proto.ReplMessage) {
 	})
 }
 
-var messageFormats = func() (f [proto.ReplSplitDone + 1]string) {
-	for t := proto.ReplPrepare; t <= proto.ReplSplitDone; t++ {
+var messageFormats = func() (f [proto.ReplReadLeasesEnded + 1]string) {
+	for t := proto.ReplPrepare; t <= proto.ReplReadLeasesEnded; t++ {
 		f[t] = "sends " + t.String() + " to %d: ballot %d, decree %d, committed %d, term %d"
 	}
 	return f
@@ -403,6 +412,10 @@ func (n *node) receive(from proto.NodeID, bytes []byte) {
 	}
 	if m.Type == proto.ReplSplit || m.Type == proto.ReplSplitDone {
 		r.ordered(from, &m)
+		return
+	}
+	if m.Type == proto.ReplReadLeaseRequest {
+		r.grantReadLease(from, &m)
 		return
 	}
 	if m.Type == proto.ReplDuplicated {
@@ -579,6 +592,7 @@ func (r *replica) tick() {
 		return
 	}
 	r.answerChecks()
+	r.renewReadLease()
 	switch {
 	case !r.assigned.Unneeded(&r.life, r.machine):
 		r.unneeded = 0

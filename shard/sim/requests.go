@@ -27,6 +27,7 @@ type requests struct {
 type request struct {
 	op      *op
 	hash    uint64
+	local   bool  // a secondary may answer it
 	arrived int64 // true time; set for writes
 	result  cell
 	attempt *attempt // nil unless a pipeline has sent it
@@ -80,6 +81,10 @@ func (n *node) handle(part int, req *request) {
 		req.answer(err, cell{})
 		return
 	}
+	if req.local && r.machine.Role() == consensus.Secondary {
+		r.readLocally(req)
+		return
+	}
 	if req.op.kind == opGet {
 		r.read(req)
 		return
@@ -122,11 +127,7 @@ func (r *replica) read(req *request) {
 		return
 	}
 	value, applied, acked := r.stored(req.op.key), r.media.store.AppliedDecree(), n.s.history.parts[r.part].acked
-	took := 20 * microsecond
-	if n.s.rng.IntN(20) == 0 {
-		took = n.s.rng.Int64N(10 * millisecond)
-	}
-	n.after(took, func() {
+	n.after(n.readTime(), func() {
 		if !r.alive() || r.life.Failed() || !r.machine.MayRead(n.clock()) {
 			req.answer(proto.ErrInvalidState, cell{})
 			return
@@ -134,6 +135,14 @@ func (r *replica) read(req *request) {
 		n.s.serving.read(r, applied, acked)
 		req.answer(proto.ErrOK, value)
 	})
+}
+
+// readTime draws the duration of a read.
+func (n *node) readTime() int64 {
+	if n.s.rng.IntN(20) == 0 {
+		return n.s.rng.Int64N(10 * millisecond)
+	}
+	return 20 * microsecond
 }
 
 // propose makes one mutation of what has queued in this turn.

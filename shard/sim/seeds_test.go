@@ -98,14 +98,21 @@ func wholly(seed uint64) Options {
 }
 
 // TestFreshSeeds runs seeds that nobody has run before, for a bounded time (SIM_SECONDS of wall
-// time, see make sim), in small clusters and in whole ones. What a failure does
-// not need is left out.
+// time, see make sim), in small clusters and in whole ones. Runs with reads at secondaries get half
+// of it, or all with -local-reads. What a failure does not need is left out.
 func TestFreshSeeds(t *testing.T) {
 	first := *fromFlag
 	if first == 0 {
 		first = uint64(time.Now().UnixNano()) >> 16 << 8
 	}
 	spend := seconds(t)
+	if !*localReadsFlag {
+		spend /= 2
+	}
+	freshClusters(t, "storms with reads at secondaries", first, spend, DrawLocalReads)
+	if *localReadsFlag {
+		return
+	}
 	whole := spend / wholeShare
 	freshSteps(t, first, whole/2)
 	freshSteps(t, first|walk.Rollbacks, whole/2)
@@ -138,7 +145,9 @@ func freshClusters(t *testing.T, name string, first uint64, spend time.Duration,
 func TestEachFaultAlone(t *testing.T) {
 	for f := Fault(0); f < faultCount; f++ {
 		o := Draw(7000 + uint64(f))
-		if f == FaultClockStep {
+		if f > FaultClockStep {
+			o = DrawLocalReads(o.Seed)
+		} else if f == FaultClockStep {
 			o = DrawClocks(o.Seed)
 		} else if f >= firstPartialFault {
 			o = DrawPartial(o.Seed)

@@ -36,8 +36,10 @@ type Sim struct {
 	values    int64
 	tokens    uint64
 	links     uint64
-	tableMade bool
-	dropsBy   int64 // by then the last drop of the table has happened, or never will
+	// replicasOpened gives each state machine its own IDs for read leases.
+	replicasOpened uint64
+	tableMade      bool
+	dropsBy        int64 // by then the last drop of the table has happened, or never will
 
 	answered, unanswered, refused int
 	lostInChange                  int
@@ -93,6 +95,7 @@ type Result struct {
 	// Answered, Unanswered and Refused count operations of clients; Undecided counts keys that porcupine gave up on.
 	Answered, Unanswered, Refused, Undecided int
 	Reads                                    uint64
+	LocalReads                               int // that secondaries have answered
 	Mutations                                int
 	Ballots                                  int
 	// LostInChange counts replicas whose media were lost while their register had not come to rest.
@@ -121,7 +124,7 @@ func Run(o Options, verbose func(string)) Result {
 	if s.provider != nil {
 		res.Backups = s.provider.complete
 	}
-	res.LostInChange, res.Once = s.lostInChange, s.once.counts
+	res.LostInChange, res.Once, res.LocalReads = s.lostInChange, s.once.counts, s.serving.localReads
 	res.JobsDone, res.JobsEnded = s.metas.jobs()
 	for part := range s.partitions {
 		if part >= o.Partitions {

@@ -17,6 +17,7 @@ var (
 	clocksFlag        = flag.Bool("clocks", false, "with -seed: the storm has clock steps too")
 	onceFlag          = flag.Bool("once", false, "with -seed: the storm strikes writes with IDs")
 	backupsFlag       = flag.Bool("backups", false, "with -seed: an operator makes backups during the storm")
+	localReadsFlag    = flag.Bool("local-reads", false, "with -seed or fresh seeds: only runs with reads at secondaries")
 	failOversFlag     = flag.Bool("fail-overs", false, "with -seed: clean fail-overs strike writes with IDs")
 	scenarioFlag      = flag.String("scenario", "", "with -seed: run this scenario in place of a storm")
 	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 1, "how many seeds TestScenarios runs of each scenario")
@@ -44,6 +45,8 @@ func TestSeed(t *testing.T) {
 		o = DrawOnce(*seedFlag)
 	case *backupsFlag:
 		o = DrawBackups(*seedFlag)
+	case *localReadsFlag:
+		o = DrawLocalReads(*seedFlag)
 	case *failOversFlag:
 		o = DrawFailOvers(*seedFlag)
 	case *scenarioFlag != "":
@@ -63,8 +66,8 @@ func TestSeed(t *testing.T) {
 	t.Log(o)
 	r := Run(o, verbose)
 	report(t, r)
-	t.Logf("%d events, %.0f s, %d answered, %d unanswered, %d refused, %d mutations, %d ballots, %d keys undecided, hash %x",
-		r.Events, float64(r.Virtual)/float64(second), r.Answered, r.Unanswered, r.Refused, r.Mutations, r.Ballots, r.Undecided, r.Hash)
+	t.Logf("%d events, %.0f s, %d answered, %d unanswered, %d refused, %d read at secondaries, %d mutations, %d ballots, %d keys undecided, hash %x",
+		r.Events, float64(r.Virtual)/float64(second), r.Answered, r.Unanswered, r.Refused, r.LocalReads, r.Mutations, r.Ballots, r.Undecided, r.Hash)
 }
 
 // report fails the test with all that is needed to understand and to replay a failure.
@@ -79,6 +82,8 @@ func report(t *testing.T, r Result) {
 	}
 	if r.Options.Scenario != "" {
 		only = " -scenario=" + r.Options.Scenario
+	} else if r.Options.LocalReads {
+		only = " -local-reads -only=" + r.Options.Names()
 	} else if r.Options.Backups {
 		only = " -backups -only=" + r.Options.Names()
 	} else if r.Options.Once.CleanFailOvers {

@@ -55,6 +55,7 @@ func (r *replica) splitView() split.View {
 	return split.View{
 		Now: r.n.clock(), Primary: !r.life.Failed() && r.machine.Role() == consensus.Primary, Ballot: r.machine.Ballot(),
 		Prepared: r.machine.Prepared(), Committed: r.machine.Committed(), Writing: len(r.queue) > 0,
+		ReadLeases: r.machine.ReadLeasesRun(r.n.clock()),
 	}
 }
 

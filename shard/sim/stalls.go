@@ -209,7 +209,7 @@ func (s *Sim) hangOneDisk() {
 // hangAllDisks freezes the storage that all nodes share, which also blocks one process for a while.
 // No node may withdraw, and none may be accused.
 func (s *Sim) hangAllDisks() {
-	if s.o.Zones > 0 { // late reports of a partial fault can still move primaries
+	if s.o.Zones > 0 || s.o.On[FaultLeaseChanges] { // late reports of a partial fault can still move primaries
 		s.runFor(reportsLinger)
 	}
 	s.awaitCalm()
