@@ -109,6 +109,14 @@ func (r *redisClient) TakesLocalRead(address string, g proto.GPID) bool {
 	return r.sh.relays.TakesLocalRead(address, g)
 }
 
+// offerToRedis makes sure that the routes of this server's Redis port know a secondary that may
+// answer its reads. It is called every second.
+func (p *partition) offerToRedis() {
+	if n := p.shard.node; n.redis != nil && p.status() == proto.PSSecondary && p.app.LocalReads() {
+		n.routes.ExpectLocalReads(p.app.AppName, p.gpid, n.redis.Address)
+	}
+}
+
 // Cancel implements redisserver.Host.
 func (r *redisClient) Cancel(seq int32) {
 	r.sh.replies.Abandon(&session.Dest{Ref: r.Session.Ref(), Shard: r.sh.id}, uint64(uint32(seq)))

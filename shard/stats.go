@@ -169,6 +169,7 @@ func (p *partition) roleName() string {
 func (m *snapshotAsked) describe(p *partition) {
 	s := m.to
 	p.recordCurrentPrimary()
+	p.offerToRedis()
 	r := s.Replica(p.gpid)
 	if s.Last {
 		p.hotReads.EndPeriod(&r.HotReads)

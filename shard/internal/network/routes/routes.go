@@ -87,12 +87,17 @@ func (t *Table) View() *View {
 		t.routes.driver.After(lookEvery, func() { t.looked.Store(false) })
 	}
 	if due || v.Map == nil {
-		t.mu.Lock()
-		t.route.Look()
-		t.mu.Unlock()
-		t.kick()
+		t.look()
 	}
 	return v
+}
+
+// look starts a refresh that no rejected request waits for.
+func (t *Table) look() {
+	t.mu.Lock()
+	t.route.Look()
+	t.mu.Unlock()
+	t.kick()
 }
 
 // Recent reports whether a view is at most moment old. If not, it starts a refresh.

@@ -18,6 +18,25 @@ func (r *Routes) NameOf(app int32) string {
 	return ""
 }
 
+// ExpectLocalReads refreshes a cached table unless its map shows that the server at an address is a
+// secondary with local reads. No request is rejected for that omission, so it would last until the
+// periodic refresh.
+func (r *Routes) ExpectLocalReads(name string, g proto.GPID, address string) {
+	r.mu.Lock()
+	t := r.tables[name]
+	r.mu.Unlock()
+	if t == nil {
+		return
+	}
+	m := t.seen.Load().Map
+	if m == nil || m.App != g.App || int(g.Part) >= len(m.Entries) {
+		return
+	}
+	if !m.LocalReads || !slices.Contains(m.Entries[g.Part].Secondaries, address) {
+		t.look()
+	}
+}
+
 func (r *Routes) all() []*Table {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,14 +13,19 @@ import (
 
 // oneTable is a meta server with one partition, whose primary is named "server" and has a given
 // port.
-type oneTable struct{ port, queries atomic.Int32 }
+type oneTable struct {
+	port, queries atomic.Int32
+	localReads    atomic.Bool
+}
 
 func (m *oneTable) ask(context.Context, string) (*proto.QueryCfgResponse, error) {
 	m.queries.Add(1)
 	port := uint16(m.port.Load())
-	return &proto.QueryCfgResponse{AppID: 7, PartitionCount: 1, Partitions: []proto.PartitionConfiguration{{
+	return &proto.QueryCfgResponse{AppID: 7, PartitionCount: 1, LocalReads: m.localReads.Load(), Partitions: []proto.PartitionConfiguration{{
 		PID: proto.GPID{App: 7}, Ballot: proto.Ballot(port), HPPrimary: proto.NewHostPort("server", port),
-		Primary: proto.NewRPCAddress(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)),
+		HPSecondaries: []proto.HostPort{proto.NewHostPort("server", port+1)},
+		Secondaries:   []proto.RPCAddress{proto.NewRPCAddress(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port+1))},
+		Primary:       proto.NewRPCAddress(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)),
 	}}}, nil
 }
 
@@ -67,6 +72,31 @@ func TestSuspicionIsLimited(t *testing.T) {
 			if n := meta.queries.Load(); n < step.least || n > step.most {
 				t.Errorf("%+v: %d queries", step, n)
 			}
+		}
+	})
+}
+
+func TestSecondaryRefreshesRoutesThatLackIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		routes, table, meta := openTable(t)
+		expect := func(name string, app int32, address string) (queries int32) {
+			meta.queries.Store(0)
+			routes.ExpectLocalReads(name, proto.GPID{App: app}, address)
+			time.Sleep(time.Second)
+			return meta.queries.Load()
+		}
+		meta.localReads.Store(true)
+		expect("t", 7, "server:2")
+		if !table.View().Map.LocalReads {
+			t.Error("the setting is unknown")
+		}
+		meta.port.Store(2)
+		expect("t", 7, "server:3")
+		if got := table.View().Map.Entries[0].Secondaries; len(got) != 1 || got[0] != "server:3" {
+			t.Errorf("the secondaries are %v", got)
+		}
+		if n := expect("t", 7, "server:3") + expect("t", 8, "server:4") + expect("unused", 7, "server:4"); n != 0 {
+			t.Errorf("%d queries for a known member, a former table and an unused one", n)
 		}
 	})
 }
