@@ -340,7 +340,7 @@ func forward(c *Conn, cmd *command) verdict {
 		return startSplit(c, cmd)
 	default:
 		call := c.prepareCommandCall(cmd)
-		call.mayBeLocal = c.mayBeLocal(cmd)
+		call.mayBeLocal = c.mayBeLocal(cmd.Command)
 		c.calls.start(call)
 	}
 	return proceed

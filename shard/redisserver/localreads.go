@@ -12,7 +12,7 @@ import (
 )
 
 // In a table with proto.EnvLocalReads, a read of one hash key is first sent to the nearest member
-// of its partition. If that is a secondary and gives no result, the read is repeated at the primary.
+// of its partition. If a secondary gives no result, the read is repeated at the primary.
 //
 // The order of the connection does not depend on the member. Such a call is order.Direct until it
 // ends, so no write to its hash key is in flight with either attempt.
@@ -26,8 +26,8 @@ const secondaryPatience = time.Second
 func (c *Conn) allowsLocalReads() bool { return !c.tracking.isOn() && len(c.watchedKeys) == 0 }
 
 // mayBeLocal reports whether a secondary may answer a command.
-func (c *Conn) mayBeLocal(cmd *command) bool {
-	return c.allowsLocalReads() && !cmd.isWrite && cmd.Route == redis.ToKeys && cmd.Group != redis.ScriptGroup
+func (c *Conn) mayBeLocal(cmd *redis.Command) bool {
+	return cmd.AtSecondary() && !handlers[cmd.ID].hasCursor && c.allowsLocalReads()
 }
 
 // chooseMember returns the server for the next attempt of a call, and sets Call.Local.
@@ -106,5 +106,5 @@ func setReadOnly(on bool) handler {
 // readsAsReplica reports whether this server answers a command for another server's slot, as a
 // replica of Redis Cluster does after READONLY.
 func (c *Conn) readsAsReplica(cmd *command, m *route.Map, e *route.Entry) bool {
-	return c.isReadOnly && m.LocalReads && slices.Contains(e.Secondaries, c.server.Address) && c.mayBeLocal(cmd)
+	return c.isReadOnly && m.LocalReads && slices.Contains(e.Secondaries, c.server.Address) && c.mayBeLocal(cmd.Command)
 }

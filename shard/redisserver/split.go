@@ -69,7 +69,7 @@ func (s *splitCommand) startPart(i int) {
 	}
 	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
 	call := c.prepareCall(&s.scope, s.replyNumber, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one})
-	call.mayBeLocal = c.mayBeLocal(&command{Command: s.cmd, words: s.words})
+	call.mayBeLocal = c.mayBeLocal(s.cmd)
 	c.calls.start(call)
 }
 

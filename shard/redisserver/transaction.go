@@ -152,7 +152,7 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	}
 	t.commands.add(text)
 	t.commandCount++
-	if c.mayBeLocal(cmd) {
+	if c.mayBeLocal(cmd.Command) {
 		t.secondaryReads++
 	}
 	t.hasWrite = t.hasWrite || cmd.isWrite
