@@ -8,8 +8,12 @@ import (
 // AtSecondary reports whether a secondary may answer the command: it reads only the keys that it
 // names, and needs no state of the primary.
 func (c *Command) AtSecondary() bool {
+	switch c.Name {
+	case "sort_ro", "hscan", "sscan", "zscan": // patterns name other keys, and cursors are remembered
+		return false
+	}
 	return c.Route == ToKeys && !c.Write && c.run != nil && c.Group != "" && c.Group != ScriptGroup &&
-		c.Name != "sort_ro" && (c.Keys.First > 0 || c.locate != nil)
+		(c.Keys.First > 0 || c.locate != nil)
 }
 
 // AtSecondary reports whether a secondary may answer a REDIS_READ.

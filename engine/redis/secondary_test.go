@@ -26,7 +26,7 @@ func TestOnlyReadsOfNamedKeysGoToSecondaries(t *testing.T) {
 			t.Errorf("%s needs the primary", name)
 		}
 	}
-	for name := range strings.FieldsSeq("set getex sort_ro eval_ro evalsha_ro fcall_ro watch scan dbsize spublish xreadgroup blpop") {
+	for name := range strings.FieldsSeq("set getex sort_ro hscan eval_ro evalsha_ro fcall_ro watch scan dbsize spublish xreadgroup blpop") {
 		if slices.Contains(allowed, name) {
 			t.Errorf("%s is allowed", name)
 		}

@@ -22,8 +22,6 @@ type handler struct {
 	run, queue func(*Conn, *command) verdict
 	// mayBatch says that run can put the command into the writeQueue, as forward does.
 	mayBatch bool
-	// hasCursor says that the replica which executes the command may have to remember its cursor.
-	hasCursor bool
 	// geo executes a geo command on a geo table. It may keep the words.
 	geo func(*geoExecutor, *redis.Command, [][]byte) verdict
 }
@@ -43,9 +41,9 @@ func init() {
 	registerHandlers(map[string]handler{
 		"get":   {run: getString, mayBatch: true},
 		"copy":  {check: copyStaysInDatabase},
-		"hscan": {run: scanKey, hasCursor: true},
-		"sscan": {run: scanKey, hasCursor: true},
-		"zscan": {run: scanKey, hasCursor: true},
+		"hscan": {run: scanKey},
+		"sscan": {run: scanKey},
+		"zscan": {run: scanKey},
 
 		"expire":    {check: notePastExpiry(nil)},
 		"pexpire":   {check: notePastExpiry(nil)},

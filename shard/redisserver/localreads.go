@@ -27,7 +27,7 @@ func (c *Conn) allowsLocalReads() bool { return !c.tracking.isOn() && len(c.watc
 
 // mayBeLocal reports whether a secondary may answer a command.
 func (c *Conn) mayBeLocal(cmd *redis.Command) bool {
-	return cmd.AtSecondary() && !handlers[cmd.ID].hasCursor && c.allowsLocalReads()
+	return cmd.AtSecondary() && c.allowsLocalReads()
 }
 
 // chooseMember returns the server for the next attempt of a call, and sets Call.Local.
