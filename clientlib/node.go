@@ -151,7 +151,7 @@ func (n *node) dial() error {
 		}
 	}
 	n.mu.Lock()
-	probe := n.circuit.Doubtful()
+	probe := n.circuit.Doubtful() || n.server().avoidUntil.Load() != 0 // it has failed on some port
 	n.mu.Unlock()
 	cn := newConn(n, nc, c.opt.Pipeline, c.opt.MaxFrame)
 	cn.ownAddress = own

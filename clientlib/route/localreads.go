@@ -6,8 +6,8 @@ import (
 )
 
 // A secondary has localPatience to answer a local read. After a failure it gets none for AvoidFor.
-// By then a connection that stayed silent has been dropped, and the Circuit demands a sign of life
-// on the next one, so a paused server delays reads only once.
+// By then a connection that stayed silent has been dropped, and new ones must show a sign of life,
+// so a paused server delays reads only once.
 const (
 	localPatience = 100 * time.Millisecond
 	AvoidFor      = silentMost + time.Second
