@@ -51,7 +51,7 @@ type Call struct {
 	write    writeState
 	heldAt   *conn // counts the write in quota.held
 
-	// seq is the sequence number in conn. A cancellation may read it while the call moves to another.
+	// seq is the sequence number in conn. A cancellation may read it while the call moves on.
 	seq atomic.Int32
 	// localUntil is when the attempt at a secondary is given up; 0 for an attempt at the primary.
 	localUntil time.Duration

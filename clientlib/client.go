@@ -53,10 +53,10 @@ type Options struct {
 	// hundred); the first answer counts. What a secondary answers may be older than what was read or written before, so 0,
 	// the default, turns it off.
 	Hedge float64
-	// ReadFrom chooses the members that answer reads on tables with the setting replica.local_reads.
+	// ReadFrom chooses the members that answer reads on tables with replica.local_reads.
 	// Reads are linearizable with every choice. Default: ReadFromPrimary.
 	ReadFrom ReadFrom
-	// Zone is the node.zone of the servers that are nearest to this client. ReadFromNearest needs it.
+	// Zone is the node.zone of the servers nearest to this client. ReadFromNearest needs it.
 	Zone string
 	// Compressor changes values on their way to and from the servers. Default: none.
 	Compressor Compressor

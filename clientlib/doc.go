@@ -29,8 +29,8 @@
 //
 // # Reads from secondaries
 //
-// On a table with the setting replica.local_reads, Options.ReadFrom sends reads to the nearest member
-// of a partition, or to all in turn. They stay linearizable.
+// On a table with the setting replica.local_reads, Options.ReadFrom sends reads to the nearest
+// member of a partition, or to all in turn. They stay linearizable.
 //
 // # Errors
 //

@@ -23,8 +23,8 @@ type ReadFrom uint8
 const (
 	// ReadFromPrimary sends all reads to the primary.
 	ReadFromPrimary ReadFrom = iota
-	// ReadFromNearest sends reads to the secondaries in Options.Zone, in turn. The primary gets them
-	// if it is in that zone itself, or if no member is.
+	// ReadFromNearest sends reads to the secondaries in Options.Zone, in turn. The primary gets
+	// them if it is in that zone itself, or if no member is.
 	ReadFromNearest
 	// ReadFromAll sends reads to all members in turn, which spreads the load of a hot key.
 	ReadFromAll
@@ -89,7 +89,7 @@ func (r *readers) next(now time.Duration) *conn {
 // server returns the node of the server's common port.
 func (n *node) server() *node { return cmp.Or(n.whole, n) }
 
-// localConn returns the connection for a local read, or nil. It opens a missing one for later reads.
+// localConn returns the connection for a local read, or nil. It begins to open a missing one.
 func (n *node) localConn(now time.Duration) *conn {
 	if int64(now) < n.server().avoidUntil.Load() {
 		return nil

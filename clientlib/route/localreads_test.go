@@ -8,7 +8,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// zoned is a table with local reads. Partition 0 is on the servers 0 to 2, and partition 1 on 3 to 5.
+// zoned is a table with local reads. Partition 0 is on servers 0 to 2, partition 1 on 3 to 5.
 func zoned(zones ...string) *proto.QueryCfgResponse {
 	r := layout(2, 0, 3)
 	r.LocalReads = true

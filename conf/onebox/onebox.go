@@ -72,8 +72,8 @@ type Options struct {
 	// or "spread" with SpreadPartitions partitions each. Existing databases keep their layout.
 	RedisLayout string
 	// SpreadDatabase gives a new cluster Redis ports and, in addition to Tables, the database 0:
-	// the table db0 with the spread layout and local reads. Whenever Up finds a default Redis port of
-	// that cluster taken, it chooses the next free one. Redis and DevDatabases take precedence.
+	// the table db0 with the spread layout and local reads. Whenever Up finds a default Redis port
+	// of that cluster taken, it chooses the next free one. Redis and DevDatabases take precedence.
 	SpreadDatabase bool
 	// MetaExtra and ReplicaExtra are TOML tables for the end of the nodes' files, other than those that are there already. A
 	// table [store] takes the place of the one that would be there, which is for servers that share a small machine.
