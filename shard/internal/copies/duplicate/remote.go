@@ -167,14 +167,14 @@ func (r *Remotes) find(ctx context.Context, d *proto.TableDuplication, app *prot
 }
 
 // remoteSettings returns the settings for a table created in the other cluster. It omits those that
-// limit local clients or trigger actions.
+// limit or route local clients, or trigger actions.
 func remoteSettings(envs map[string]string) map[string]string {
 	envs = maps.Clone(envs)
 	maps.DeleteFunc(envs, func(key, _ string) bool {
 		for _, own := range []string{
 			"duplication.", "restore.", "backup.", "manual_compact.", "default_ttl", "replica.deny_client_request", "replica.write_throttling",
 			"replica.read_throttling", "replica.backup_request_throttling", "replica_access_controller.", "user_specified_compaction",
-			proto.EnvReplacement,
+			proto.EnvReplacement, proto.EnvLocalReads,
 		} {
 			if strings.HasPrefix(key, own) {
 				return true
