@@ -110,7 +110,7 @@ var arrows = map[string][]string{
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
 	"shard/internal/request/secondaryread": {"consensus", "consensus/localread", "consensus/txn", "engine", "netcore/proto"},
 	"shard/internal/request/lookup":        {"netcore/largebuf", "shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
-	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "shard/internal/request/secondaryread", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	"shard/internal/redis/crosstag": {
 		"shard/internal/limits/fairshare", "consensus/txn", "engine", "engine/keycache", "engine/redis", "engine/redis/keystore", "engine/rrdb", "netcore/clusterversion", "netcore/proto", "netcore/resp",
@@ -162,7 +162,7 @@ var arrows = map[string][]string{
 	"shard/internal/redis/pubsub":         {"shard/internal/redis/databases", "shard/internal/redis/inspect", "engine/redis", "netcore/access", "netcore/proto", "shard/internal/limits/fairshare", "shard/internal/limits/membudget"},
 	"shard/internal/redis/tracking":       {"clientlib/route", "netcore/access", "netcore/proto", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes"},
 	"shard/internal/network/identity":     {"netcore/resolver", "shard/internal/storage/datadir", "netcore/clusterversion", "netcore/proto"},
-	"shard/internal/observability/health": {"consensus/txn", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/readiness", "shard/internal/storage/recovery", "engine", "netcore/..."},
+	"shard/internal/observability/health": {"consensus/txn", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/readiness", "shard/internal/request/secondaryread", "shard/internal/storage/recovery", "engine", "netcore/..."},
 	"shard/internal/limits/overload":      {"netcore/health/problem", "netcore/proto"},
 	"shard/internal/storage/encrypt":      {"shard/internal/storage/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redis/redisport": {

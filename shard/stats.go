@@ -12,6 +12,7 @@ import (
 	"pegasus/shard/internal/observability/health"
 	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/internal/request/secondaryread"
 )
 
 // Version and Commit are what the node calls itself in /version and in the remote command version. The build sets them.
@@ -189,6 +190,10 @@ func (m *snapshotAsked) describe(p *partition) {
 	r.ThrottledReads, r.ThrottledWrites = p.throttled.reads, p.throttled.writes
 	r.Transactions, r.InDoubt = p.txnStats.Counters(), health.Awaited(p.gpid.App, p.txns.Doubts(time.Second))
 	r.Transactions.Oversized = p.oversized.count.Load()
+	r.SecondaryReads, r.HasLocalReads = secondaryread.Counts{}, p.local != nil
+	if r.HasLocalReads {
+		r.SecondaryReads = p.local.outcomes
+	}
 	if _, known := s.Accounts[p.gpid.App]; !known {
 		s.Accounts[p.gpid.App] = monitor.Account{Table: r.Table, Stats: p.account.Stats(p.shard.clock()), Restricted: p.account.Restricted()}
 	}

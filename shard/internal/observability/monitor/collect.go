@@ -37,6 +37,7 @@ import (
 	"pegasus/shard/internal/observability/hotkey"
 	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/request/secondaryread"
 	"pegasus/shard/internal/storage/datadir"
 )
 
@@ -137,6 +138,9 @@ type Replica struct {
 	// Transactions counts likewise. InDoubt counts those of a primary by the awaited partition.
 	Transactions meter.Transactions
 	InDoubt      map[proto.GPID]int
+	// SecondaryReads counts likewise. HasLocalReads is set once the table has had local reads.
+	SecondaryReads secondaryread.Counts
+	HasLocalReads  bool
 	// HotReads and HotWrites are of the period that the last snapshot with Last has ended.
 	HotReads, HotWrites *hotkey.Sketch
 

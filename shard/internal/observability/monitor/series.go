@@ -292,6 +292,7 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 	for name, t := range tables {
 		t.families(f, name, &c.totals.tables.get(name).kinds)
 		transactionFamilies(f, name, c.totals.tables.get(name).transactions, t.inDoubt)
+		secondaryReadFamilies(f, name, c.totals.tables.get(name).secondaryReads)
 	}
 }
 

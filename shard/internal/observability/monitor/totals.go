@@ -8,6 +8,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/request/secondaryread"
 )
 
 // totalsRetention is how long the totals of a table or replica outlast its presence on the server.
@@ -30,12 +31,17 @@ type tableTotal struct {
 	kinds        meter.Meter
 	account      fairshare.Stats
 	transactions meter.Transactions
+	// secondaryReads is nil unless the table has had local reads.
+	secondaryReads *secondaryread.Counts
 }
 
 type shardAccount struct {
 	shard int
 	table int32
 }
+
+// unopened has the counters with which a replica starts.
+var unopened Replica
 
 // advance adds the growth between two snapshots of a shard. before is nil for the first.
 // It calls grown with the present and the earlier counters of each replica.
@@ -50,10 +56,10 @@ func (t *totals) advance(before, now *Snapshot, grown func(table int32, now, bas
 		}
 	}
 	for g, r := range now.Replicas {
-		base, transactions := &meter.Meter{}, meter.Transactions{}
+		base := &unopened
 		switch old := previous[g]; {
 		case old != nil && r.continues(old):
-			base, transactions = &old.Kinds, old.Transactions
+			base = old
 		case old != nil:
 			t.earlier.touch(g, now.At).addCounters(old)
 		}
@@ -61,9 +67,10 @@ func (t *totals) advance(before, now *Snapshot, grown func(table int32, now, bas
 			t.earlier.touch(g, now.At)
 		}
 		table := t.tables.touch(label(r.Table), now.At)
-		addRequests(&table.kinds, &r.Kinds, base)
-		grown(g.App, &r.Kinds, base)
-		table.transactions.AddGrowth(r.Transactions, transactions)
+		addRequests(&table.kinds, &r.Kinds, &base.Kinds)
+		grown(g.App, &r.Kinds, &base.Kinds)
+		table.transactions.AddGrowth(r.Transactions, base.Transactions)
+		table.addSecondaryReads(r, base)
 	}
 	for id, a := range now.Accounts {
 		base := t.counted.touch(shardAccount{now.shard, id}, now.At)
@@ -113,6 +120,11 @@ func (r *Replica) continues(old *Replica) bool {
 	for k, then := range old.Kinds {
 		m := r.Kinds[k]
 		if then != nil && (m == nil || m.Bytes < then.Bytes || m.Units < then.Units || !m.Latency.Includes(&then.Latency)) {
+			return false
+		}
+	}
+	for outcome, then := range old.SecondaryReads {
+		if r.SecondaryReads[outcome] < then {
 			return false
 		}
 	}

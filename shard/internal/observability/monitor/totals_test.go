@@ -17,6 +17,7 @@ import (
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/request/secondaryread"
 	"pegasus/shard/internal/storage/datadir"
 )
 
@@ -48,6 +49,9 @@ func newFakeServer(t *testing.T) *fakeServer {
 	return s
 }
 
+// localReadsTable is the ID of the table whose gets are answered by secondaries.
+const localReadsTable = 1
+
 func accountKey(g proto.GPID) shardAccount { return shardAccount{int(g.Part % 2), g.App} }
 
 // serve counts gets of a replica, which it opens if necessary.
@@ -63,6 +67,10 @@ func (s *fakeServer) serve(g proto.GPID, gets uint64, latency int64) {
 	r.Kinds[meter.Get].Bytes += 10 * gets
 	r.Kinds[meter.Get].Units += gets
 	r.ThrottledReads.Delayed += gets
+	r.HasLocalReads = g.App == localReadsTable
+	if r.HasLocalReads {
+		r.SecondaryReads[secondaryread.Answered] += gets
+	}
 	a.LoopTime += time.Duration(gets) * time.Second
 	a.LaneTime += time.Duration(latency)
 	a.Waited += time.Duration(latency)
@@ -78,6 +86,7 @@ func (s *fakeServer) fill(a *Snapshot) error {
 			r := a.Replica(g)
 			r.Table, r.Role, r.ThrottledReads = s.names[g.App], Primary, from.ThrottledReads
 			r.Kinds.Copy(&from.Kinds)
+			r.SecondaryReads, r.HasLocalReads = from.SecondaryReads, from.HasLocalReads
 			a.Accounts[g.App] = Account{Table: r.Table, Stats: *s.accounts[key]}
 		}
 	}
