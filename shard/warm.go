@@ -132,7 +132,6 @@ func (sh *Shard) everyPartition(list []*partition) []*partition {
 // gradually calls do for every partition of the list, which is not to be changed meanwhile, and then then. Those that were closed meanwhile
 // are among them.
 func (sh *Shard) gradually(list []*partition, do func(*partition), then func()) {
-	sh.clock() // a tick must not be older than a message that this turn has taken
 	for began := sh.loop.ReadClock(); len(list) > 0; {
 		some := list[:min(warmAhead, len(list))]
 		if sh.cold() {
