@@ -200,7 +200,7 @@ var arrows = map[string][]string{
 	},
 	"clientlib/e2e/internal/simulated": {"clientlib/...", "conf/onebox", "conf/testcluster", "metasvc", "shard", "shard/sim/simcluster", "netcore/proto", "netcore/testenv/..."},
 	"clientlib/e2e/internal/site":      {"clientlib", "clientlib/admin", "conf", "conf/onebox", "conf/testcluster/...", "netcore/resp", "netcore/testenv", "netcore/testenv/childprocess"},
-	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis", "engine/redis/keystore", "netcore/..."},
+	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "shard/internal/request/secondaryread", "clientlib", "clientlib/admin", "engine/redis", "engine/redis/keystore", "netcore/..."},
 	"shard/sim/txnsim":                 {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",

@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/resolver"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/secondaryread"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -95,12 +96,27 @@ func (sh *Shard) leftovers() (list []string) {
 		note(p.held != nil, g, "held reads")
 		note(p.waits != nil, g, "blocked commands")
 		note(p.scanners.Len() > 0, g, "scanners")
+		note(p.local != nil && p.local.holder != nil, g, "a holder of read leases")
+		note(p.life.Open() && p.replica.ReadLeasesRun(sh.recent()), g, "granted read leases")
 		if p.txns != nil {
 			left := p.txns.Leftover()
 			note(left != "", g, "transactions: "+left)
 		}
 	}
 	return list
+}
+
+// CountSecondaryReads adds the outcomes of the reads at the running server's secondaries to a sum.
+func (n *Node) CountSecondaryReads(sum *secondaryread.Counts) {
+	for i := range n.shards {
+		onShard(n, i, func(sh *Shard) {
+			for _, p := range sh.partitions {
+				for outcome := 0; p.local != nil && outcome < len(sum); outcome++ {
+					sum[outcome] += p.local.outcomes[outcome]
+				}
+			}
+		})
+	}
 }
 
 // Holds reports whether the running server has a replica of a partition, in any state.

@@ -26,11 +26,12 @@ type plantedBug struct {
 	// seed finds it in at least every third run. If it does not, the search goes on with the next seeds.
 	seed uint64
 	// needs matches the settings of the seeds that are worth running.
-	needs string
+	needs   string
+	options Options
 }
 
 func bug[B ~string](b B, seed uint64, needs string) plantedBug {
-	return plantedBug{string(b), b, seed, needs}
+	return plantedBug{string(b), b, seed, needs, Options{OnlyPrimaries: true}}
 }
 
 const (
@@ -80,7 +81,7 @@ func TestPlantedBugs(t *testing.T) {
 				return
 			}
 			seed := b.search(t)
-			if f := run(t, seed, false).Failure; f != nil {
+			if f := run(t, seed, b.options).Failure; f != nil {
 				t.Errorf("seed %d also fails without the bug: %v", seed, f)
 			}
 		})
@@ -101,7 +102,7 @@ func (b *plantedBug) replay(t *testing.T) (found bool) {
 	plantedbug.Plant(b.bug)
 	defer plantedbug.Remove()
 	for runs := 1; runs <= maxRepeats; runs++ {
-		if f := run(t, b.seed, false).Failure; f != nil {
+		if f := run(t, b.seed, b.options).Failure; f != nil {
 			t.Logf("run %d of the recorded seed: %.100v", runs, f)
 			return true
 		}
@@ -117,12 +118,12 @@ func (b *plantedBug) search(t *testing.T) uint64 {
 		seed = freshSeed()
 	}
 	for searched := 0; searched < maxSearched; seed++ {
-		if !needs.MatchString(drawSettings(seed).String()) {
+		if !needs.MatchString(drawSettings(seed, b.options).String()) {
 			continue
 		}
 		searched++
-		if f := run(t, seed, false).Failure; f != nil {
-			again := countFailures(t, seed)
+		if f := run(t, seed, b.options).Failure; f != nil {
+			again := b.countFailures(t, seed)
 			t.Logf("seed %d, number %d of the search, fails in %d of %d replays: %.100v", seed, searched, again, *replaysFlag, f)
 			if 3*again >= *replaysFlag {
 				return seed
@@ -133,9 +134,9 @@ func (b *plantedBug) search(t *testing.T) uint64 {
 	return 0
 }
 
-func countFailures(t *testing.T, seed uint64) (failures int) {
+func (b *plantedBug) countFailures(t *testing.T, seed uint64) (failures int) {
 	for range *replaysFlag {
-		if run(t, seed, false).Failure != nil {
+		if run(t, seed, b.options).Failure != nil {
 			failures++
 		}
 	}

@@ -14,6 +14,7 @@
 //	hoarder.go                  idle connections that hold memory, beside a small budget
 //	fulldisk.go                 deletes while disks have only their reserve left
 //	amplify.go                  transactions whose replies need a reservation
+//	localreads.go               in half of the seeds, reads at all members, and long leases
 //	faults.go, operations.go    faults of servers, links and disks; changes of tables
 //
 // To add a feature, add a command to commandKinds, or a function to otherWorkloads, allFaults or
@@ -36,7 +37,8 @@
 //     (client.go). A client that has only half-closed gets all replies.
 //   - progress: no request hangs, the cluster recovers, and in the calm phase every request succeeds
 //     and every expiry is reported, beside steady contention. The last server serves reads.
-//   - rest: no lock, call, waiter, connection, reserved byte or goroutine is left.
+//     Secondaries answer most reads of keys that are neither being written nor about to expire.
+//   - rest: no lock, call, waiter, connection, read lease, reserved byte or goroutine is left.
 //
 // # Replays
 //

@@ -138,6 +138,7 @@ type history struct {
 	appends    int
 	registers  []string
 	leases     [sharedTables]*lease
+	longLeases []*lease
 	ballast    [sharedTables]string
 }
 

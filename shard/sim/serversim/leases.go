@@ -53,6 +53,10 @@ func (p *pipeliner) useLease() command {
 	if l == nil {
 		return p.get()
 	}
+	return p.useOf(l)
+}
+
+func (p *pipeliner) useOf(l *lease) command {
 	s := &step{action: probeLease, key: l.key, lease: l}
 	switch n := p.rand.IntN(20); {
 	case n < 6:
@@ -65,7 +69,11 @@ func (p *pipeliner) useLease() command {
 		a := p.appendStep(appendString, p.sequences(stringNames, 1)[0])
 		return command{[]string{"eval", leaseScript, "2", l.key, a.key, a.element}, []*step{s, a}}
 	}
-	return command{[]string{pick(p.rand, "get", "exists"), l.key}, []*step{s}}
+	return probeOf(l, pick(p.rand, "get", "exists"))
+}
+
+func probeOf(l *lease, name string) command {
+	return command{[]string{name, l.key}, []*step{{action: probeLease, key: l.key, lease: l}}}
 }
 
 // replaceLease gives the table a new lease, unless the last one may still be in use.
@@ -73,11 +81,19 @@ func (p *pipeliner) replaceLease() {
 	if l := p.history.leases[p.table]; l != nil && p.now() < l.renewed+l.ttl*3/2 {
 		return
 	}
-	l := &lease{table: p.table, key: "lease" + p.unique(), ttl: p.rand.between(p.writeTime()*3, p.writeTime()*3+p.think).Truncate(time.Millisecond)}
+	if l := p.newLease(p.rand.between(p.writeTime()*3, p.writeTime()*3+p.think)); l != nil {
+		p.history.leases[l.table] = l
+	}
+}
+
+// newLease creates a lease in the selected table, or returns nil.
+func (p *pipeliner) newLease(ttl time.Duration) *lease {
+	l := &lease{table: p.table, key: "lease" + p.unique(), ttl: ttl.Truncate(time.Millisecond)}
 	q := p.newRequest(false, command{[]string{"set", l.key, "v", "px", fmt.Sprint(l.ttl.Milliseconds())}, []*step{{key: l.key}}})
 	p.execute([]*request{q}, stays)
 	l.created, l.renewed = q.operation, q.call.at
-	if q.outcome == succeeded {
-		p.history.leases[l.table] = l
+	if q.outcome != succeeded {
+		return nil
 	}
+	return l
 }

@@ -30,6 +30,9 @@ func (w *world) openNative() (table *clientlib.Table) {
 	if w.cluster.Logins {
 		o.User, o.Password = reader, password
 	}
+	if w.local != nil {
+		o.ReadFrom, o.Zone = w.local.readFrom, w.local.zone
+	}
 	client, err := w.cluster.NewClient(o)
 	if err != nil {
 		w.fail("progress", "%v", err)
@@ -118,8 +121,9 @@ func (n *native) readStep() *step {
 	return &step{action: readString, key: n.history.sequence(pick(n.rand, stringNames...))}
 }
 
-func (n *native) get() {
-	s := n.readStep()
+func (n *native) get() { n.read(n.readStep()) }
+
+func (n *native) read(s *step) {
 	hashKey, sortKey := n.locate(s.key)
 	n.operate("Get", []*step{s}, func(ctx context.Context) ([][]byte, error) {
 		value, err := n.table.Get(ctx, hashKey, sortKey)

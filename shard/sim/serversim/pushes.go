@@ -14,6 +14,9 @@ func startCache(w *world) {
 	r := w.newRandom()
 	c, table, cache := w.newClient("cache", r, reader), r.IntN(sharedTables), map[string]string{}
 	mode := pick(r, []string{"client", "tracking", "on"}, []string{"client", "tracking", "on", "bcast"})
+	if slices.Contains(mode, "bcast") {
+		w.Counts["broadcast caches"]++
+	}
 	c.onConnect = func() bool {
 		clear(cache)
 		return c.use(table) && c.send(mode...)

@@ -78,9 +78,15 @@ type world struct {
 	cleanups []func()
 }
 
-// Run simulates a seed. With report, Result.Report is always set.
-func Run(t *testing.T, seed uint64, report bool) Result {
-	w := &world{settings: drawSettings(seed), seed: seed, Result: Result{Counts: map[string]int{}}}
+// Options vary the run of a seed.
+type Options struct {
+	Report        bool // Result.Report is always set.
+	OnlyPrimaries bool // The seed has no local reads, and keeps its other settings.
+}
+
+// Run simulates a seed.
+func Run(t *testing.T, seed uint64, options Options) Result {
+	w := &world{settings: drawSettings(seed, options), seed: seed, Result: Result{Counts: map[string]int{}}}
 	o := w.settings.cluster
 	o.Replica = w.configure
 	err := simcluster.Run(t, o, func(c *simcluster.Cluster) {
@@ -93,7 +99,7 @@ func Run(t *testing.T, seed uint64, report bool) Result {
 	if err != nil && w.Failure == nil {
 		w.Failure = &Failure{"rest", err.Error()}
 	}
-	if (w.Failure != nil || report) && w.cluster != nil {
+	if (w.Failure != nil || options.Report) && w.cluster != nil {
 		w.Report = fmt.Sprintf("%v\n%s\nservers:\n%s", w.settings, strings.Join(w.events, "\n"), w.cluster.Logs(reportedLogLines))
 	}
 	return w.Result
@@ -112,14 +118,18 @@ func (w *world) run() {
 	startOperations(w)
 	startHoarder(w)
 	startCrowding(w)
+	startLocalReads(w)
 	w.sleep(w.storm)
 	w.enter(recovering, &w.troublemakers)
 	w.sleep(settleTime)
 	w.must("progress", "the recovery", recoveryTime, w.healthy)
+	w.must("progress", "the return of local reads", recoveryTime, w.restoreLocalReads)
 	w.sleep(settleTime)
 	w.calmFrom = w.now()
+	before := w.secondaryReads()
 	w.enter(calm, &w.troublemakers)
 	w.sleep(calmTime)
+	w.checkLocalShare(before)
 	w.enter(draining, &w.clients)
 	w.enter(over, &w.contenders)
 	for _, audit := range w.audits {

@@ -54,6 +54,7 @@ type settings struct {
 	workloads  []func(*world)
 	faults     []func(*injector)
 	operations []func(*operator)
+	local      *localReads // nil if only primaries answer reads
 }
 
 // otherWorkloads may run beside the pipelines.
@@ -64,7 +65,7 @@ var otherWorkloads = []func(*world){
 
 const none = "none" // the layout
 
-func drawSettings(seed uint64) *settings {
+func drawSettings(seed uint64, o Options) *settings {
 	r := newRandom(seed, 0)
 	const ms, us = time.Millisecond, time.Microsecond
 	s := &settings{
@@ -103,6 +104,9 @@ func drawSettings(seed uint64) *settings {
 	}
 	if s.cluster.MetaCount == 3 && len(s.faults) > 0 && r.oneIn(2) {
 		s.faults = append(s.faults, (*injector).replaceMeta)
+	}
+	if !o.OnlyPrimaries {
+		s.drawLocalReads(newRandom(seed, localReadStream))
 	}
 	return s
 }
@@ -168,9 +172,9 @@ func (s *settings) String() string {
 		}
 	}
 	return fmt.Sprintf("%d metas, %d servers of %d loops, links %+v, sync %v, cold %v, large at %d, names %v, logins %v, limits %v, window %d, small log %v\n"+
-		"layouts %v, partitions %v, storm %v, think %v\nworkloads %s; faults %s; operations %s",
+		"layouts %v, partitions %v, storm %v, think %v\nworkloads %s; faults %s; operations %s\nlocal reads %v",
 		c.MetaCount, c.ReplicaCount, s.shards, c.Links, c.SyncTime, c.ColdShare, c.LargeCount, c.Names, c.Logins, limits, s.window, s.smallLog,
-		s.layouts, s.partitions, s.storm.Round(time.Millisecond), s.think, namesOf(s.workloads), namesOf(s.faults), namesOf(s.operations))
+		s.layouts, s.partitions, s.storm.Round(time.Millisecond), s.think, namesOf(s.workloads), namesOf(s.faults), namesOf(s.operations), s.local)
 }
 
 func namesOf[F any](functions []F) (names []string) {

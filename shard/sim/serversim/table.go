@@ -88,6 +88,9 @@ func (w *world) createTable(i int) bool {
 	if w.layouts[i] != none {
 		spec.Envs[proto.EnvRedisLayout] = w.layouts[i]
 	}
+	if w.local != nil {
+		spec.Envs[proto.EnvLocalReads] = "true"
+	}
 	w.tables[i] = t
 	return w.must("progress", "the creation of "+t.name, time.Minute, func(ctx context.Context) error {
 		_, err := w.cluster.Client.CreateTable(ctx, spec)

@@ -50,6 +50,7 @@ type Server struct {
 	cluster *Cluster
 	host    string // as others are given it
 	dir     string
+	zone    string
 	joins   bool // node.join
 	process *simnet.Process
 	mount   *mount
@@ -126,7 +127,7 @@ func (s *Server) startReplica(logins *login.Authenticator, clock *timesource.Sou
 	s.mount = &mount{Disk: s.Disk}
 	o := shard.Options{
 		ClusterName: clusterName, Listen: s.Address(), TransferListen: s.address(transferPort), Metas: s.cluster.metaAddresses(),
-		DataDirs: s.Disk.dataDirs(), MinFree: diskSize, Shards: 1,
+		DataDirs: s.Disk.dataDirs(), MinFree: diskSize, Shards: 1, Zone: s.zone,
 		Limits: shard.Limits{MaxFrame: 4 << 20, MaxWrite: 2 << 20, MaxSessions: 1000, MaxInbound: 8 << 20, MaxOutbound: 16 << 20},
 		Log: mutlog.Options{
 			Sync: mutlog.SyncGroup, SegmentSize: 256 << 10, TotalSize: 16 << 20, MaxPending: 128 << 10, MaxRecord: 64 << 10,

@@ -53,6 +53,7 @@ type Options struct {
 	LargeCount              int           // replaces keystore.LargeCount
 	TwoDisks                bool          // a replica server has both DiskTags
 	Names, Logins           bool          // servers have host names; logins are required
+	Zones                   []string      // of the replica servers, in their order
 
 	// Meta and Replica, if set, change the options of each server before it starts.
 	Meta    func(*metasvc.Options)
@@ -161,6 +162,9 @@ func (c *Cluster) start(earlier []*Cluster) (err error) {
 	for i := range c.ReplicaCount {
 		s := c.addServer("replica", subnets+2, i)
 		s.Disk = newDisk(s.dir, c.Seed+uint64(i), &c.Options)
+		if i < len(c.Zones) {
+			s.zone = c.Zones[i]
+		}
 		c.Replicas = append(c.Replicas, s)
 	}
 	err = os.WriteFile(c.secretFile(), []byte(clusterSecret), 0o600)
