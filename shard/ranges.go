@@ -108,11 +108,8 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read, jud
 	}
 	read.Allow(membudget.Free)
 	job.began = p.shard.recent()
-	if p.hotReads.Sample(0, 1) == 0 {
-		if k, ok := read.(interface{ Work() ([]byte, int) }); ok {
-			key, _ := k.Work()
-			p.hotReads.Count(key)
-		}
+	if job.mode != localRead { // which may yet be left to the primary
+		job.sampleKey()
 	}
 	scanner, _ := read.(*rrdb.Scanner)
 	long := scanner != nil && scanner.Long()
@@ -148,6 +145,16 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read, jud
 		p.shard.reads.SubmitLong(&cold)
 	} else {
 		p.shard.reads.Submit(&cold)
+	}
+}
+
+// sampleKey counts the read for the detection of hot keys.
+func (j *rangeJob) sampleKey() {
+	if hot := &j.partition.hotReads; hot.Sample(0, 1) == 0 {
+		if k, ok := j.read.(interface{ Work() ([]byte, int) }); ok {
+			key, _ := k.Work()
+			hot.Count(key)
+		}
 	}
 }
 
@@ -221,6 +228,7 @@ func (j *rangeJob) answer() (bytes int) {
 	sh.stats.Ranges++
 	if j.mode == localRead {
 		p.local.count(secondaryread.Answered, bytes)
+		j.sampleKey()
 	}
 	if r, ok := j.read.(redis.Inspected); ok {
 		sh.mutations.Keyspace.Add(r.Lookups())

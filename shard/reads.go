@@ -101,9 +101,6 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 		p := g.p
 		answers.of(p, &g.call, now)
 		key, outcome, value := b.Key(i), b.Outcome(i), b.Value(i)
-		if outcome != engine.WouldBlock && p.hotReads.Sample(0, 1) == 0 {
-			p.hotReads.Count(key)
-		}
 		env := answers.env
 		if g.timed {
 			env = p.envAt(g.time(p.nowMillis()))
@@ -114,6 +111,9 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 			p.local.completeEnv(env)
 		} else if outcome == engine.NotFound && (g.timed || p.writes.LiveUntil() != 0) {
 			refused = refused || p.compactedSince(env.NowEpoch, now)
+		}
+		if !refused && outcome != engine.WouldBlock && p.hotReads.Sample(0, 1) == 0 {
+			p.hotReads.Count(key)
 		}
 		switch {
 		case refused:

@@ -171,6 +171,7 @@ func (t *traceRequest) deliver(sh *Shard) {
 			refuse(fmt.Sprintf("%d requests are traced already", session.MaxTraces))
 			return
 		}
+		req.Local = p.settings.LocalReads && req.Code.IsRead()
 		sh.serve(session.Dest{Shard: sh.id, Trace: id, At: sh.turnStart(), Who: t.from.Who}, &req)
 	}
 }

@@ -47,7 +47,7 @@ type Request struct {
 
 // ReplyTo returns what is needed to answer req after its frame is gone. It allocates only for native requests.
 func (req *Request) ReplyTo() ReplyTo {
-	to := ReplyTo{Framing: req.Framing, Code: req.Code, Seq: req.Seq}
+	to := ReplyTo{Framing: req.Framing, Code: req.Code, Local: req.Local, Seq: req.Seq}
 	if !req.Relayed {
 		to.AppID = req.GPID.App
 	}
@@ -61,6 +61,7 @@ func (req *Request) ReplyTo() ReplyTo {
 type ReplyTo struct {
 	Framing Framing
 	Code    Code
+	Local   bool  // as in Request
 	AppID   int32 // the table that a failure counts for; 0 if the relaying server counts it
 	Seq     uint64
 	// Native is a copy of the request's native header; nil for THFT.

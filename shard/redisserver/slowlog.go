@@ -24,8 +24,8 @@ func slowLogHelp(_ *Conn, _ [][]byte, w *resp.Writer) {
 		"RESET", "    Forgets the entries of the tables that you may write.")
 }
 
-// slowLog runs SLOWLOG. The entries are on the primaries, and only the clients of a table with the
-// slot layout ask each of those.
+// slowLog runs SLOWLOG. An entry is on the server that answered, and only the clients of a table
+// with the slot layout ask each of those.
 func slowLog(c *Conn, cmd *command) verdict {
 	count, ok := int64(10), true
 	if len(cmd.words) == 3 {

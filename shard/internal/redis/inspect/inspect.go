@@ -73,7 +73,7 @@ type Timers interface {
 type Loop struct {
 	Server *Server
 	Counters
-	// Keyspace counts the lookups of the loop's primaries, and its clients' native reads.
+	// Keyspace counts the lookups of the loop's replicas, and its clients' native reads.
 	Keyspace *keystore.Tally
 
 	timers   Timers

@@ -87,8 +87,11 @@ func (r *Replies) Answer(c *Call, result any) {
 
 // Fail answers with an error of the RPC level and no body.
 func (r *Replies) Fail(c *Call, code proto.ErrCode) {
-	r.Failures.Count(c.To.Code, code)
-	if c.To.AppID != 0 && (c.To.Code.IsRead() || c.To.Code.IsWrite()) {
+	counts := !c.To.Local || !c.To.Code.IsRead() // a local read is repeated at the primary
+	if counts {
+		r.Failures.Count(c.To.Code, code)
+	}
+	if counts && c.To.AppID != 0 && (c.To.Code.IsRead() || c.To.Code.IsWrite()) {
 		r.TableFailures.Add(c.To.AppID, 1)
 	}
 	if c.Trace != 0 {
