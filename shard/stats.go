@@ -190,11 +190,16 @@ func (m *snapshotAsked) describe(p *partition) {
 	r.ThrottledReads, r.ThrottledWrites = p.throttled.reads, p.throttled.writes
 	r.Transactions, r.InDoubt = p.txnStats.Counters(), health.Awaited(p.gpid.App, p.txns.Doubts(time.Second))
 	r.Transactions.Oversized = p.oversized.count.Load()
-	r.SecondaryReads, r.HasLocalReads = secondaryread.Counts{}, p.local != nil
-	if r.HasLocalReads {
-		r.SecondaryReads = p.local.outcomes
-	}
+	r.SecondaryReads, r.HasLocalReads = p.secondaryReads(), p.local != nil
 	if _, known := s.Accounts[p.gpid.App]; !known {
 		s.Accounts[p.gpid.App] = monitor.Account{Table: r.Table, Stats: p.account.Stats(p.shard.clock()), Restricted: p.account.Restricted()}
 	}
+}
+
+// secondaryReads returns the outcomes of the local reads since the replica was opened.
+func (p *partition) secondaryReads() secondaryread.Counts {
+	if p.local == nil {
+		return secondaryread.Counts{}
+	}
+	return p.local.outcomes
 }

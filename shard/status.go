@@ -60,7 +60,7 @@ func loadOf(p *partition) proto.ReplicaLoad {
 	if n.collector != nil {
 		recent = n.collector.Recent(p.gpid)
 	}
-	l := p.told.Load(p.shard.loop.Now(), p.meter.Traffic(), recent)
+	l := p.told.Load(p.shard.loop.Now(), p.meter.Traffic(), p.secondaryReads(), recent)
 	l.GPID, l.DiskTag = p.gpid, p.dir.Tag
 	l.ManualCompact, l.ManualCompactEnded = int32(p.compactStatus()), p.compact.EndedBy(n.clock.Now())
 	if p.awaitsFilterPass() {

@@ -176,6 +176,8 @@ type Partitions struct {
 	Duplications []Duplication `json:"duplications"`
 	// Queues are those of the table by node.
 	Queues []TableQueue `json:"queues"`
+	// SecondaryReads has the reads per second at secondaries by outcome; nil without local reads.
+	SecondaryReads map[string]int64 `json:"secondary_reads,omitzero"`
 }
 
 // Duplication hands the writes of a table on to another cluster.

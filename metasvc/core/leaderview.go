@@ -85,7 +85,7 @@ func (l leaderView) PrimaryLoad(a *state.App, part int32) *proto.ReplicaLoad {
 	if m == nil || m.statusAt == 0 {
 		return nil
 	}
-	return m.loads.Of(proto.GPID{App: a.Info.AppID, Part: part})
+	return l.c.inspector.WithSecondaryReads(a, int(part), m.loads.Of(proto.GPID{App: a.Info.AppID, Part: part}))
 }
 
 func (l leaderView) CompactedSince(a *state.App, part int32, since int64) bool {

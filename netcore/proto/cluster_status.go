@@ -39,6 +39,8 @@ type ReplicaLoad struct {
 	HotKeys []HotKey `thrift:"14,opt"`
 	// UnflushedBytes estimates the records that Bytes lacks because they are in no file yet.
 	UnflushedBytes int64 `thrift:"15,opt"`
+	// SecondaryReads has the local reads per second that it got as a secondary, by their outcome.
+	SecondaryReads map[string]int64 `thrift:"16,opt"`
 }
 
 // HotKey is a hash key that a replica is asked for often. Only a part of the requests is counted, so the figures are estimates.

@@ -70,12 +70,12 @@ func (c *Controller) VisitNodes(now control.Now, ids []proto.NodeID, show func(*
 	return ids
 }
 
-// LoadOf returns the load that the primary of a partition last reported, or nil. The caller must
-// not modify it.
+// LoadOf returns the load that the primary of a partition last reported, with the reads of its
+// secondaries, or nil. The caller must not modify it.
 func (c *Controller) LoadOf(a *state.App, i int) *proto.ReplicaLoad {
 	g := proto.GPID{App: a.Info.AppID, Part: int32(i)}
 	if m := c.Member(a.Partitions[i].Primary); m != nil && m.Loads().Has(g) {
-		return m.Loads().Of(g)
+		return c.WithSecondaryReads(a, i, m.Loads().Of(g))
 	}
 	return nil
 }

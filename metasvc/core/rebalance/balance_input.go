@@ -140,11 +140,30 @@ func (c *Controller) snapshotPartition(pic *balanceInput, a *state.App, i int32,
 		}
 	}
 	q.Secondaries = (*secondaries)[from:len(*secondaries):len(*secondaries)]
+	if a.Info.LocalReads() {
+		c.addSecondaryReads(&q, g, p.Secondaries)
+	}
 	q.Fixed = q.Primary < 0 || !c.Sound(a, g) || c.Asked(g) || c.Moving(g)
 	if r := c.runs[pic.job]; r != nil {
 		q.Fixed = q.Fixed || r.tries[g] >= MaxMoveTries
 	}
 	return q
+}
+
+// addSecondaryReads books the reads of secondaries like writes, which every member carries. Only
+// the primary's excess over the mean of its secondaries moves with its role.
+func (c *Controller) addSecondaryReads(q *balance.Partition, g proto.GPID, secondaries []proto.NodeID) {
+	var reads int64
+	for _, n := range secondaries {
+		if m := c.Member(n); m != nil {
+			reads += m.Loads().Of(g).ReadsPerSec
+		}
+	}
+	if n := int64(len(secondaries)); n > 0 {
+		total := q.Reads + reads
+		each := min(reads/n, total/(n+1))
+		q.Reads, q.Writes = total-each*(n+1), q.Writes+each
+	}
 }
 
 // MovesFound ends a plan.

@@ -52,16 +52,16 @@ func (w *Watcher) Look(by *server.Survey) (v *console.Overview, ok bool) {
 	if !by.Nodes(func(n *inspect.NodeLook) {
 		w.addQueues(queues, n.ID)
 		v.Nodes = append(v.Nodes, w.node(n))
-		w.eachLoad(n.ID, func(l *proto.ReplicaLoad) { v.Hot = append(v.Hot, w.hotOf(n.ID, l)...) })
+		w.eachLoad(n.ID, func(l *proto.ReplicaLoad) {
+			if len(l.HotKeys) > 0 && !w.hasLocalReads(l.GPID.App) {
+				v.Hot = append(v.Hot, w.hotOf(n.ID, l)...)
+			}
+		})
 	}) {
 		return nil, false
 	}
-	slices.SortFunc(v.Hot, func(a, b console.Hot) int {
-		return cmp.Or(cmp.Compare(b.PerSec, a.PerSec), cmp.Compare(a.HashKey, b.HashKey))
-	})
-	v.Hot = v.Hot[:min(len(v.Hot), hotShown)]
 	var all Mean
-	return v, by.Tables(inspect.PartitionIterator{}, func(a *state.App, from, to int) bool {
+	ok = by.Tables(inspect.PartitionIterator{}, func(a *state.App, from, to int) bool {
 		if from == 0 {
 			v.Tables, all = append(v.Tables, w.table(a)), Mean{}
 			v.Tables[len(v.Tables)-1].Queue = queues[a.Info.AppID]
@@ -76,8 +76,16 @@ func (w *Watcher) Look(by *server.Survey) (v *console.Overview, ok bool) {
 				GPID: g.String(), Table: a.Info.AppName, Health: h.String(), Doing: w.s.Core.Inspect().Doing(w.now(), a, i),
 			})
 		})
+		for i := from; i < to && a.Info.LocalReads(); i++ {
+			v.Hot = append(v.Hot, w.hotOfPartition(a, i)...)
+		}
 		return true
 	})
+	slices.SortFunc(v.Hot, func(a, b console.Hot) int {
+		return cmp.Or(cmp.Compare(b.PerSec, a.PerSec), cmp.Compare(a.HashKey, b.HashKey))
+	})
+	v.Hot = v.Hot[:min(len(v.Hot), hotShown)]
+	return v, ok
 }
 
 // outline is what of the overview does not take long.
@@ -113,7 +121,7 @@ func (w *Watcher) eachLoad(node proto.NodeID, f func(*proto.ReplicaLoad)) {
 	}
 }
 
-// loadOf is what the primary of a partition told of it, nil if it did not or is dead.
+// loadOf is the load of a partition, nil if its primary has not told of it or is dead.
 func (w *Watcher) loadOf(a *state.App, i int) *proto.ReplicaLoad {
 	if w.status[a.Partitions[i].Primary] == nil {
 		return nil
@@ -297,6 +305,7 @@ func (w *Watcher) Partitions(by *server.Survey, name string) (p *console.Partiti
 		w.addPartitions(&p.Table, &all, a, from, to, func(int32, inspect.Health) {})
 		for i := from; i < to; i++ {
 			p.Partitions = append(p.Partitions, w.partition(a, i))
+			w.addSecondaryReads(p, a, i)
 		}
 		return true
 	})
@@ -324,7 +333,7 @@ func (w *Watcher) partition(a *state.App, i int) console.Partition {
 	}
 	if l := w.loadOf(a, i); l != nil {
 		row.Bytes, row.Traffic, row.Latency, row.Measured = loadreport.Size(l), trafficOf(l), LatencyOf(l), true
-		row.Hot = append(row.Hot, w.hotOf(reg.Primary, l)...)
+		row.Hot = append(row.Hot, w.hotOfPartition(a, i)...)
 	}
 	return row
 }

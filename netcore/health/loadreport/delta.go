@@ -65,10 +65,19 @@ func differs(old, now *proto.ReplicaLoad) bool {
 	for _, n := range [...][2]int64{
 		{old.Bytes >> 20, now.Bytes >> 20}, {old.ReadsPerSec, now.ReadsPerSec}, {old.WritesPerSec, now.WritesPerSec},
 		{old.ReadBytesPerS >> 10, now.ReadBytesPerS >> 10}, {old.WriteBytesPerS >> 10, now.WriteBytesPerS >> 10},
+		{secondaryReads(old), secondaryReads(now)},
 	} {
 		if d := max(n[0]-n[1], n[1]-n[0]); d > little && d > max(n[0], n[1])/tolerance {
 			return true
 		}
 	}
 	return false
+}
+
+// secondaryReads sums up all outcomes, because ReadsPerSec does not show a change of the refusals.
+func secondaryReads(l *proto.ReplicaLoad) (perSec int64) {
+	for _, n := range l.SecondaryReads {
+		perSec += n
+	}
+	return perSec
 }

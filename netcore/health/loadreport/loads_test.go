@@ -139,3 +139,11 @@ func TestFirstRecordsOfAReplicaAreReportedAtOnce(t *testing.T) {
 		t.Error("a few more records are reported at once")
 	}
 }
+
+func TestChangeOfRefusalsIsReported(t *testing.T) {
+	old := &proto.ReplicaLoad{ReadsPerSec: 100, SecondaryReads: map[string]int64{"answered": 100}}
+	now := &proto.ReplicaLoad{ReadsPerSec: 100, SecondaryReads: map[string]int64{"answered": 100, "write": 900}}
+	if !differs(old, now) || differs(now, now) {
+		t.Errorf("a change is reported: %v; no change: %v", differs(old, now), differs(now, now))
+	}
+}

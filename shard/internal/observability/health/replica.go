@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/internal/request/secondaryread"
 )
 
 const (
@@ -54,21 +55,30 @@ type Replica struct {
 	commits commitWatch
 
 	contention contentionWatch
+	outcomes   secondaryread.Counts // at the time of traffic
 }
 
 // Load returns the load since the last call. recent may be nil.
-func (r *Replica) Load(now int64, served meter.Traffic, recent *monitor.Load) proto.ReplicaLoad {
+func (r *Replica) Load(now int64, served meter.Traffic, outcomes secondaryread.Counts, recent *monitor.Load) proto.ReplicaLoad {
 	l := proto.ReplicaLoad{Bytes: r.Size.Files, UnflushedBytes: r.Size.Unflushed}
 	if since := now - r.at; r.at > 0 && since > 0 {
 		rate := func(is, was uint64) int64 { return int64(float64(is-was) * 1e9 / float64(since)) }
 		l.ReadsPerSec, l.WritesPerSec = rate(served.Reads, r.traffic.Reads), rate(served.Writes, r.traffic.Writes)
 		l.ReadBytesPerS, l.WriteBytesPerS = rate(served.ReadBytes, r.traffic.ReadBytes), rate(served.WriteBytes, r.traffic.WriteBytes)
+		for outcome, n := range outcomes {
+			if perSec := rate(n, r.outcomes[outcome]); perSec > 0 {
+				if l.SecondaryReads == nil {
+					l.SecondaryReads = map[string]int64{}
+				}
+				l.SecondaryReads[secondaryread.Outcome(outcome).String()] = perSec
+			}
+		}
 	}
 	if recent != nil {
 		l.ReadP50, l.ReadP99, l.WriteP50, l.WriteP99 = recent.ReadP50/1e3, recent.ReadP99/1e3, recent.WriteP50/1e3, recent.WriteP99/1e3
 		l.HotKeys = recent.Hot
 	}
-	r.traffic, r.at = served, now
+	r.traffic, r.outcomes, r.at = served, outcomes, now
 	return l
 }
 
