@@ -1,4 +1,4 @@
-// Detection of the hot key of one partition, at the node that has its primary, through its page /hotkey.
+// Detection of the hot key of one partition, at the nodes that answer its requests, through their page /hotkey.
 
 import { say } from "./ask.js";
 import { el, site } from "./dom.js";
@@ -18,6 +18,14 @@ async function ask(at, action) {
   return r.json();
 }
 
+// askAll returns the state of the node that is furthest. It fails only if all nodes do.
+async function askAll(at, action) {
+  const results = await Promise.allSettled(at.nodes.map((node) => ask({ ...at, node }, action)));
+  const states = results.flatMap((r) => r.value ?? []);
+  if (!states.length) throw results[0].reason;
+  return states.find((r) => r.state === "found") ?? states.find((r) => r.state === "running") ?? states[0];
+}
+
 // hunt asks how the detection stands that the page is about.
 export async function hunt(s) {
   const h = chosen(s);
@@ -25,9 +33,10 @@ export async function hunt(s) {
   const t = await s.get("table of the hunt: " + h.table, "/api/v1/table?name=" + encodeURIComponent(h.table));
   const node = t.list[h.partition]?.primary;
   if (!node) return { problem: `Partition ${h.partition} has no primary right now.` };
-  const at = { ...h, node, id: t.table.id };
+  const others = h.type === "read" && t.secondary_reads ? t.list[h.partition].secondaries : [];
+  const at = { ...h, nodes: [node, ...others], id: t.table.id };
   try {
-    return { at, ...(await ask(at)) };
+    return { at, ...(await askAll(at)) };
   } catch (e) {
     return { problem: e.message };
   }
@@ -52,7 +61,7 @@ export function huntBox(s, again) {
   const mine = now.at?.table === h.table && now.at.partition === h.partition && now.at.type === h.type; // else it is about to be asked for
   const act = async (action, done) => {
     try {
-      await ask(now.at, action);
+      await askAll(now.at, action);
       say(done);
     } catch (e) {
       say(e.message);
@@ -63,7 +72,7 @@ export function huntBox(s, again) {
     el("button.act", { key: label, type: "button", disabled: !!why, title: why || null, on: { click: () => act(action, done) } }, label);
   const where = `${h.table}/${h.partition}`;
   return [el("h2", null, "Watch one partition"),
-    el("p.quiet", null, "Watches the primary of a partition until one hash key accounts for a fifth of its requests. Requests are not slowed down. The result stays until you clear it."),
+    el("p.quiet", null, "Watches the replicas that answer a partition's requests until one hash key accounts for a fifth of those of a replica. Requests are not slowed down. The result stays until you clear it."),
     el("div.acts", { key: "acts" },
       el("label", null, "Table ", choice("table", s.overview.tables.filter((t) => t.status === "available").map((t) => [t.name, t.name]))),
       el("label", null, "Partition ", el("input.short", { key: "partition", type: "number", min: 0, max: h.partitions - 1, value: h.partition, on: set("partition") })),
@@ -72,7 +81,7 @@ export function huntBox(s, again) {
         button("Start", !mine ? "wait a moment" : now.state === "running" ? "detection is already running" : now.state === "found" ? "clear the result first" : "", "start", `Detection started on ${where}.`),
         button(now.state === "found" ? "Clear" : "Stop", !mine || now.state === "stopped" ? "no detection is running" : "", "stop", `Detection stopped on ${where}.`)] : null),
     el("p", { key: "hunt", role: "status" }, now.problem ? el("span.t-bad", null, now.problem) : !mine ? "Checking…"
-      : now.state === "running" ? `Watching ${where} on ${now.at.node} for ${plural(now.seconds, "second")}; stops after ${now.longest}.`
+      : now.state === "running" ? `Watching ${where} on ${now.at.nodes.join(", ")} for ${plural(now.seconds, "second")}; stops after ${now.longest}.`
         : now.state === "found" ? ["The hot key of ", where, " is ", el("code", null, now.hash_key || "(empty)"), "."]
           : `No detection is running on ${where}.`)];
 }

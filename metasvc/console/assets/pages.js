@@ -16,6 +16,7 @@ import { faults, networkFault, problemList } from "./problems.js";
 import { hasQueue, overload, queueColumns, queueList } from "./queues.js";
 import { defaultMode, records, recordsLink } from "./records.js";
 import { redis } from "./redis.js";
+import { secondaryReads } from "./secondaries.js";
 import { reach } from "./session.js";
 import { states } from "./states.js";
 import { users } from "./users.js";
@@ -241,6 +242,7 @@ export const pages = {
         el("h2", null, "Partitions"), filterBox(s, again, "partitions"),
         table("partitions", "partitions of " + t.name, partitionColumns(s.page.list), list, { keyOf: (p) => p.index, again, none: "No partition matches." }),
         unmeasured(list),
+        secondaryReads(s.page, again),
         queueList(s.page.queues, "node", again),
         duplicationsOfTable(s.page.duplications ?? [], again),
         hot(s.page.list.flatMap((p) => p.hot), again),
