@@ -70,7 +70,7 @@ var examples = map[string]string{
 	"user":             "user add ann web,db --new-password-file /srv/password",
 
 	"add_disk":      "add_disk -n 10.0.0.2:34801 -d more:/srv/more",
-	"detect_hotkey": "detect_hotkey -a 1 -p 0 -t read -c start -d 10.0.0.1:34801",
+	"detect_hotkey": "detect_hotkey -a 1 -p 0 -t read -c start",
 	"disk_balance":  "disk_balance -n 10.0.0.2:34801 --plan -j",
 	"disk_capacity": "disk_capacity -n 10.0.0.2:34801",
 	"disk_migrate":  "disk_migrate -n 10.0.0.2:34801 -g 9.0 -f disk1 -t more",

@@ -291,7 +291,7 @@ func hotkeyCommand(s *cli.Shell) *cobra.Command {
 				return cli.Usagef("detect_action %q: want start, stop or query", act)
 			}
 			return c.Ask(func(ctx context.Context, a admin.Admin) error {
-				key, hint, err := a.DetectHotkey(ctx, address, proto.GPID{App: app, Part: part}, k, action)
+				key, hint, err := detectHotkey(ctx, a, address, proto.GPID{App: app, Part: part}, k, action)
 				if err != nil {
 					return err
 				}
@@ -307,8 +307,8 @@ func hotkeyCommand(s *cli.Shell) *cobra.Command {
 	f.Int32VarP(&part, "partition_index", "p", 0, "partition")
 	f.StringVarP(&kind, "hotkey_type", "t", "", "read or write")
 	f.StringVarP(&act, "detect_action", "c", "", "start, stop or query")
-	f.StringVarP(&address, "address", "d", "", "node to ask, normally the primary")
-	cli.Needs(cmd, "app_id", "partition_index", "hotkey_type", "detect_action", "address")
+	f.StringVarP(&address, "address", "d", "", "node to ask; without it, all members that answer such requests")
+	cli.Needs(cmd, "app_id", "partition_index", "hotkey_type", "detect_action")
 	cli.FlagWords(cmd, "hotkey_type", cli.Choice("read", "write"))
 	cli.FlagWords(cmd, "detect_action", cli.Choice("start", "stop", "query"))
 	cli.FlagWords(cmd, "address", s.CompleteNodes)
