@@ -297,7 +297,9 @@ func (c *Collector) Run(stop <-chan struct{}) {
 				continue
 			}
 			c.series.update()
-			c.ask(1)
+			if round%percentilesEvery != 0 { // a snapshot in flight would miss the end of the period
+				c.ask(1)
+			}
 		case <-tick.C:
 			c.feelPulses()
 			c.assess()
