@@ -123,15 +123,16 @@ func (s *server) names() []string {
 	return out.Data
 }
 
-// archive has the log of a table archived, for the metric of its lag.
-func archive(t *testing.T, c *testcluster.Cluster) {
+// configure turns on the archive and the local reads of a table, for their metrics.
+func configure(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if err := client.UpdateAppEnvs(t.Context(), onebox.DefaultTables[0].Name, map[string]string{"backup.archive": "local"}); err != nil {
+	envs := map[string]string{"backup.archive": "local", proto.EnvLocalReads: "true"}
+	if err := client.UpdateAppEnvs(t.Context(), onebox.DefaultTables[0].Name, envs); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -164,7 +165,7 @@ func TestScrape(t *testing.T) {
 	c := testcluster.Start(t, onebox.Options{})
 	stop := load(t, c)
 	defer stop()
-	archive(t, c)
+	configure(t, c)
 	duplicate(t, c)
 	for _, n := range append(c.Metas(), c.Replicas()...) {
 		paths := []string{"/metrics"}
