@@ -209,7 +209,8 @@ func (s *Sim) hangOneDisk() {
 // hangAllDisks freezes the storage that all nodes share, which also blocks one process for a while.
 // No node may withdraw, and none may be accused.
 func (s *Sim) hangAllDisks() {
-	if s.o.Zones > 0 || s.o.On[FaultLeaseChanges] { // late reports of a partial fault can still move primaries
+	// Late reports of a bad link or a slow disk can still move primaries.
+	if s.o.Zones > 0 || s.o.On[FaultLeaseChanges] || s.o.On[FaultSlowDisk] {
 		s.runFor(reportsLinger)
 	}
 	s.awaitCalm()
