@@ -8,7 +8,7 @@ BROWSER := metasvc/console/browser
 MODULES := $(INTEROP) perf/official $(BROWSER)
 
 # Arguments for one's own: make bench BENCH="--read 0.5 --conns 16", make onebox ONEBOX_FLAGS="--replicas 1", make test RUN=TestX,
-# make faults SECONDS=600 SECURE=yes, make stress RUN=TestX COUNT=50 LOAD=8,
+# make faults SECONDS=600 SECURE=yes LOCAL_READS=yes, make stress RUN=TestX COUNT=50 LOAD=8,
 # make console-test SHOTS=/tmp/shots, make release VERSION=1.2.3.
 BENCH        ?=
 SCENARIO     ?= default
@@ -21,6 +21,7 @@ BUSY_SECONDS := $(if $(filter file,$(origin SECONDS)),600,$(SECONDS))
 SERVERS      ?= 50
 FAILOVERS    ?= 100
 SECURE       ?=
+LOCAL_READS  ?=
 TEST_TIMEOUT ?= 40m
 SIZE         ?=
 RECORDS      ?=
@@ -212,6 +213,7 @@ mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that n
 
 faults: test-deps ## every fault scenario and every procedure of the manual on real clusters, random faults for SECONDS, FAILOVERS=100 under load, fail-over times
 	PEGASUS_FAULTS_SECONDS=$(SECONDS) PEGASUS_FAULTS_FAILOVERS=$(FAILOVERS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) \
+		$(if $(LOCAL_READS),PEGASUS_FAULTS_LOCAL_READS=$(LOCAL_READS)) \
 		go test -count=1 -v -timeout $$(($(SECONDS) + 15 * $(FAILOVERS) + 4200))s \
 		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/e2e/faults ./clientlib/e2e/keymoves ./clientlib/e2e/procedures
 

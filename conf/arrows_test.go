@@ -286,7 +286,7 @@ var arrows = map[string][]string{
 	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn", "netcore/clustertime/timesource"},
 	"conf/onebox":           {"conf/onebox/portlock", "conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/disk/atomicfile"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
-	"conf/testcluster":      {"netcore/holdpoint", "netcore/timelimit", "conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/testenv/heldport", "netcore/disk/atomicfile"},
+	"conf/testcluster":      {"netcore/holdpoint", "netcore/timelimit", "conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/testenv/heldport", "netcore/disk/atomicfile", "netcore/textfile"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
 	"conf/package/hostcheck":  {"conf/internal/machine", "netcore/resolver"},

@@ -7,6 +7,7 @@
 package faults
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 	"time"
@@ -30,6 +31,8 @@ type world struct {
 	*testcluster.Cluster
 	t      *testing.T
 	client *clientlib.Client
+	// localTables have the setting replica.local_reads.
+	localTables []string
 }
 
 // long skips a scenario that plain `go test` has no time for: together they take minutes.
@@ -63,9 +66,15 @@ func start(t *testing.T, o onebox.Options) *world {
 	if secured() {
 		o.Secure, o.Encrypted = true, true
 	}
-	w := &world{Cluster: testcluster.Start(t, o), t: t}
-	w.client = w.Connect()
-	return w
+	return newWorld(t, testcluster.Start(t, o))
+}
+
+// newWorld connects a client that reads from all members, in tables with local reads.
+func newWorld(t *testing.T, c *testcluster.Cluster) *world {
+	t.Helper()
+	o := clientlib.Options{Timeout: testcluster.Timeout, Logger: slog.New(slog.DiscardHandler), ReadFrom: clientlib.ReadFromAll}
+	c.AsAdministrator(&o)
+	return &world{Cluster: c, t: t, client: c.ConnectWith(o)}
 }
 
 // options has a client find the cluster, and come in.

@@ -96,10 +96,12 @@ func startLab(t *testing.T, cluster onebox.Options, o trafficOptions) *lab {
 	cluster.Tables = []onebox.Table{{Name: table, Partitions: o.partitions, Replicas: replicas}}
 	cluster.Secure, cluster.Encrypted = secured(), secured()
 	l := &lab{net: netlab.Start(t, cluster), started: time.Now()}
-	l.world = &world{Cluster: l.net.Cluster, t: t, client: l.net.Connect()}
+	l.world = newWorld(t, l.net.Cluster)
+	l.applyLocalReads(table)
 	l.observer = l.observe(o.interval / 2)
 	l.traffic = l.startTraffic(o, l.net.Hosts[:5])
 	l.traffic.without().awaitService(time.Now(), 0)
+	l.awaitLocalReads(table)
 	return l
 }
 
@@ -109,6 +111,7 @@ func (l *lab) verify() {
 		l.Settle()
 	}
 	l.traffic.without().awaitService(time.Now(), 0)
+	l.awaitLocalReads(table)
 	l.traffic.check()
 }
 

@@ -151,6 +151,7 @@ func TestRandomFaults(t *testing.T) {
 		world:  open(t, onebox.Options{Network: network, MetaExtra: "[cluster]\nlive_percentage = 1"}),
 		random: rand.New(rand.NewPCG(seed, 0)), network: network,
 	}
+	b.applyLocalReads(table)
 	end := time.Now().Add(duration())
 	for round := 1; time.Now().Before(end) && !t.Failed(); round++ {
 		b.round(fmt.Sprintf("round%d", round), seed+uint64(round), end)

@@ -60,7 +60,7 @@ type failoverLab struct {
 }
 
 // A failover only delays the writes of Go clients, and of Redis clients of the other servers. Each
-// write is executed exactly once.
+// write is executed exactly once, and reads are linearizable.
 func TestExactlyOnce(t *testing.T) {
 	testcluster.ShortLeases(t)
 	failovers := 2
@@ -103,11 +103,15 @@ func startFailoverLab(t *testing.T) *failoverLab {
 		MetaExtra: "[cluster]\nprobation = \"no\"",
 	})
 	l := &failoverLab{
-		world: &world{Cluster: net.Cluster, t: t, client: net.Connect()}, net: net,
+		world: newWorld(t, net.Cluster), net: net,
 		random: rand.New(rand.NewPCG(testenv.Seed(t), 0)),
 		idle:   map[*netlab.Host][]*redisConn{}, pauses: map[string][]time.Duration{},
 	}
 	l.create(clientlib.TableSpec{Name: singleTable, Partitions: 1, Envs: map[string]string{"redis.layout": "single"}})
+	if !timed() { // the system tier covers both kinds of table in one run
+		l.enableLocalReads(table)
+	}
+	l.applyLocalReads(table)
 	return l
 }
 
@@ -118,6 +122,7 @@ func (l *failoverLab) create(spec clientlib.TableSpec) {
 	testenv.Succeeds(l.t, "the creation of "+spec.Name, func() error {
 		return last(l.client.CreateTable(testcluster.Context(l.t), spec))
 	})
+	l.applyLocalReads(spec.Name)
 	l.Settle()
 }
 
@@ -147,6 +152,7 @@ func (l *failoverLab) round(f hostFault, duringSplit bool) (hit bool) {
 	load := l.startOnceLoad(fmt.Sprintf("round %d (%s, %s)", l.rounds, victim.Replica.Name, name), victim, places)
 	defer load.abort()
 	load.awaitProgress()
+	l.awaitLocalReads(ordinary, singleTable) // so the fault meets running read leases
 
 	repeats := l.repeatsAnswered(victim)
 	load.hurry.Store(true)

@@ -53,6 +53,7 @@ type caller struct {
 	host     *netlab.Host // of a Redis client
 	conn     *redisConn
 	blocks   bool // it waits for other callers, and they end it
+	probes   bool // it belongs to a register, whose calls do not count as writes in flight
 
 	answered atomic.Int64
 	ended    chan struct{}
@@ -75,6 +76,7 @@ func (l *failoverLab) startOnceLoad(name string, victim *netlab.Host, places []p
 		load.redisCounter(p, "counter", survivors)
 		load.redisCounter(p, "victim's counter", []*netlab.Host{victim})
 		load.queue(p, survivors)
+		load.register(p, survivors[0])
 		for _, h := range survivors {
 			load.orderedPipeline(p, h)
 		}
@@ -218,7 +220,9 @@ func (l *onceLoad) report(p place, subject string, err error) {
 
 // writers returns the callers whose calls last only as long as their writes.
 func (l *onceLoad) writers(p protocol) []*caller {
-	return slices.DeleteFunc(slices.Clone(l.callers), func(c *caller) bool { return c.protocol != p || c.blocks || c.host == l.victim })
+	return slices.DeleteFunc(slices.Clone(l.callers), func(c *caller) bool {
+		return c.protocol != p || c.blocks || c.probes || c.host == l.victim
+	})
 }
 
 // interrupted reports whether a write was in flight at a time.

@@ -16,12 +16,14 @@ const outage = 5 * time.Second
 func begin(t *testing.T, o onebox.Options) (*world, *load) {
 	t.Helper()
 	w := open(t, o)
+	w.applyLocalReads(table)
 	l := startLoad(t, w.client, table, t.Name(), 1)
 	t.Cleanup(func() {
 		l.end()
 		l.tell()
 	})
 	w.Must(l.progress(everything()...))
+	w.awaitLocalReads(table)
 	return w, l
 }
 
@@ -30,6 +32,7 @@ func (w *world) settled(l *load) {
 	w.t.Helper()
 	w.Settle()
 	w.Must(l.progress(everything()...))
+	w.awaitLocalReads(table)
 	l.check()
 }
 

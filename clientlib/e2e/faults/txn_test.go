@@ -52,6 +52,9 @@ func startTxnLab(t *testing.T, setup txnSetup) *txnLab {
 	if !setup.noLayout {
 		w.recreateAsSpread()
 	}
+	if !setup.bankOnly { // the bank has no reads that a secondary answers
+		w.applyLocalReads(table)
+	}
 	bank, err := fixture.OpenBank(testcluster.Context(t), w.openTable(table))
 	w.Must(err)
 	l := &txnLab{
@@ -149,6 +152,7 @@ func TestTransactionsThroughFailovers(t *testing.T) {
 	}
 	l := startTxnLab(t, txnSetup{})
 	for i := range failovers {
+		l.awaitLocalReads(table) // so the fault meets running read leases
 		f, victim := txnFaults[i%len(txnFaults)], l.anyPrimary()
 		t.Logf("%s: fault %d: %s is %s", time.Now().Format(clockFormat), i+1, victim, f.name)
 		f.apply(l, victim)

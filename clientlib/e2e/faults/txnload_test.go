@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -74,7 +75,7 @@ func (l *txnLoad) run(site *world) {
 			add(name, pace, func(ctx context.Context, r *rand.Rand) error { return step(ctx, tb, r) })
 		}
 	}
-	l.clients = append(l.clients, l.appClients(4*pace)...)
+	l.clients = slices.Concat(l.clients, l.appClients(4*pace), l.listReaders(pace))
 	add("scans", 200*time.Millisecond, func(ctx context.Context, _ *rand.Rand) error {
 		_, err := scanRecords(ctx, tb)
 		return interruption(err)
@@ -167,6 +168,7 @@ func (l *txnLoad) awaitProgress() {
 func (l *txnLoad) verify() {
 	l.t.Helper()
 	l.awaitProgress()
+	l.site.awaitLocalReads(table)
 	l.stop()
 	final := l.readWhole(l.table)
 	testenv.Must(l.t, l.bank.CheckCounters(testcluster.Context(l.t), l.table))
