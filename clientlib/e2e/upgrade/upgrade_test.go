@@ -230,6 +230,11 @@ func TestUpgrade(t *testing.T) {
 	if o.Redis {
 		u.redis, stopRedis = startRedisLoad(t, w)
 	}
+	if version < clusterversion.LocalReads { // an old meta server must not store the setting either
+		w.Fails(t, setLocalReads, proto.EnvLocalReads)
+	} else {
+		w.Succeeds(t, setLocalReads)
+	}
 	if old != now {
 		u.restartMetas(now, w.Cluster.Names(onebox.Meta)...) // the oldest release has no upgrade job
 	}
@@ -239,6 +244,7 @@ func TestUpgrade(t *testing.T) {
 		u.rollBackAndFinalize(old, now, version)
 	}
 	u.useSpread()
+	u.useLocalReads()
 	stop()
 	stopRedis()
 	stopTxns()
@@ -276,6 +282,7 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	u.failOver("replica1", old)
 	u.failOver("replica2", old)
 	w.Fails(t, finalize, "replica server "+w.Cluster.Named("replica1").Address+" runs an older release")
+	u.wantLocalReadsRefused(version)
 	u.mergeAndRestore("mixed", version)
 	u.failOver("replica3", now)
 	u.failOver("replica4", now)
@@ -295,10 +302,12 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	u.restartMetas(now, metas[0])
 	wantClusterVersion(t, w, clusterversion.OrBaseline(version))
 	u.wantSpreadRefused(version)
+	u.wantLocalReadsRefused(version)
 	const setDatabases = "pegasus-shell set_redis_databases --yes temp " + redisTable + " later"
 	w.Fails(t, setDatabases, "finalize_upgrade")
 	u.txns.enableBy(func() { w.AwaitSuccess(t, finalize) })
 	wantClusterVersion(t, w, clusterversion.Latest)
+	u.useLocalReads()
 	u.failOver("replica1", now)
 	w.Succeeds(t, "pegasus-shell create finalized -p 1") // leaves a receipt
 	w.Succeeds(t, setDatabases)
