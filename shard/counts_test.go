@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/consensus"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -31,6 +32,8 @@ var countedLoads = []countedLoad{
 	{"get-cached-64", 48, nativeLoad(proto.CodeGet, 64)},
 	{"put-1", 256, nativeLoad(proto.CodePut, 1)},
 	{"put-64", 48, nativeLoad(proto.CodePut, 64)},
+	{"put-1-local-reads", 256, putsBesideLeases(1)},
+	{"put-64-local-reads", 48, putsBesideLeases(64)},
 	{"scan-100", 32, fullScans},
 	{"redis-GET", 48, redisLoad("", "SET key:{n} "+countedValue, "GET key:{n}", "$100\r\n")},
 	{"redis-HGETALL", 32, redisLoad("", "HSET key:{n} field "+countedValue, "HGETALL key:{n}", "*2\r\n")},
@@ -169,6 +172,27 @@ func nativeLoad(code proto.Code, inFlight int) func(*testing.T) (*stepped, func(
 		}
 		return c.stepped, func() int {
 			return c.batch(code, inFlight, func() int { return c.random.IntN(countedRecords) })
+		}
+	}
+}
+
+// putsBesideLeases is the load of puts on a table with local reads, whose secondaries all follow
+// the committed writes as holders of read leases.
+func putsBesideLeases(inFlight int) func(*testing.T) (*stepped, func() int) {
+	return func(t *testing.T) (*stepped, func() int) {
+		envs := map[string]string{proto.EnvLocalReads: "true"}
+		c := newNativeClient(newStepped(t, countedServers, countedPartitions, envs, func(*Options) {}))
+		for _, server := range c.paused { // no tick ends a holder while its loop is paused
+			for _, p := range server.partitions {
+				if p.role == consensus.Secondary {
+					p.local.holder = new(leaseHolder)
+					p.local.holder.keys.Load(nil)
+				}
+			}
+		}
+		c.all(proto.CodePut, countedRecords)
+		return c.stepped, func() int {
+			return c.batch(proto.CodePut, inFlight, func() int { return c.random.IntN(countedRecords) })
 		}
 	}
 }
