@@ -25,7 +25,9 @@ type RedisPool struct {
 	// Compose, unless nil, replaces Command and Then. It returns the commands of an operation, given
 	// the number of earlier calls for the same connection. Connections call it concurrently.
 	Compose func(turn int) [][]string
-	Timeout time.Duration
+	// ComposeFor, unless nil, replaces Compose. It gets the connection's index in Addresses.
+	ComposeFor func(server int, op *Op) [][]string
+	Timeout    time.Duration
 	// Pipeline, if above 1, is how often an operation sends the command before it reads.
 	Pipeline int
 	// Pause precedes the reading of each reply, to imitate a slow reader.
@@ -56,7 +58,7 @@ type redisPoolConn struct {
 }
 
 func (c *redisPoolConn) Slot() Slot {
-	s := &redisPoolSlot{RedisPool: c.pool, address: c.pool.Addresses[len(c.slots)%len(c.pool.Addresses)]}
+	s := &redisPoolSlot{RedisPool: c.pool, server: len(c.slots) % len(c.pool.Addresses)}
 	c.slots = append(c.slots, s)
 	return s
 }
@@ -69,11 +71,11 @@ func (c *redisPoolConn) Close() {
 
 type redisPoolSlot struct {
 	*RedisPool
-	address string
-	conn    net.Conn // nil until it is needed, and after a failure
-	in      *bufio.Reader
-	out     []byte
-	turn    int // the next argument of Compose
+	server int      // index of Addresses
+	conn   net.Conn // nil until it is needed, and after a failure
+	in     *bufio.Reader
+	out    []byte
+	turn   int // the next argument of Compose
 }
 
 func (s *redisPoolSlot) Blocks() bool { return true }
@@ -91,7 +93,7 @@ func (s *redisPoolSlot) call(op *Op) (miss bool, err error) {
 	deadline, selects := time.Now().Add(s.Timeout), s.conn == nil
 	s.out = s.out[:0]
 	if selects {
-		if s.conn, err = (&net.Dialer{Deadline: deadline}).Dial("tcp", s.address); err != nil {
+		if s.conn, err = (&net.Dialer{Deadline: deadline}).Dial("tcp", s.Addresses[s.server]); err != nil {
 			return false, fmt.Errorf("%w: %v", errNoConnection, err)
 		}
 		if s.in == nil {
@@ -127,15 +129,20 @@ func (s *redisPoolSlot) call(op *Op) (miss bool, err error) {
 
 // appendCommands encodes the commands of an operation once, and returns their number.
 func (s *redisPoolSlot) appendCommands(op *Op) int {
-	if s.Compose == nil {
+	var commands [][]string
+	switch {
+	case s.ComposeFor != nil:
+		commands = s.ComposeFor(s.server, op)
+	case s.Compose != nil:
+		commands = s.Compose(s.turn)
+		s.turn++
+	default:
 		s.appendCommand(s.Command, op)
 		for _, command := range s.Then {
 			s.appendCommand(command, op)
 		}
 		return 1 + len(s.Then)
 	}
-	commands := s.Compose(s.turn)
-	s.turn++
 	for _, command := range commands {
 		s.appendCommand(command, op)
 	}

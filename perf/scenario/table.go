@@ -133,6 +133,13 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "local-reads", about: "reads at secondaries: their CPU and share, a hot key, zones and killed members; a verdict for each aim",
+		defaults: "conns=48 depth=16 records=20000 duration=800ms warmup=200ms", takes: "only",
+		ignores: "ops steady distribution",
+		stages:  localReadStages, rounds: 5, interleave: true, strict: true, columns: localReadColumns,
+		print: printResultsAndFindings,
+	},
+	{
 		name: "loops", about: "system calls, log syncs, wake-ups and cross-loop messages per operation with 1 to 16 event loops",
 		flag: "loops", defaults: "loops=1,2,4,8,16 depth=128 duration=3s warmup=1500ms", takes: "no-shard-ports", ignores: "shards ops",
 		stages: loopsStages,
