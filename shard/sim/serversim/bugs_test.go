@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"testing"
 
+	"pegasus/consensus/localread"
 	"pegasus/consensus/txn"
 	"pegasus/engine/watch"
 	"pegasus/netcore/plantedbug"
@@ -32,6 +33,11 @@ type plantedBug struct {
 
 func bug[B ~string](b B, seed uint64, needs string) plantedBug {
 	return plantedBug{string(b), b, seed, needs, Options{OnlyPrimaries: true}}
+}
+
+// localBug is a bug of local reads. The seeds of the others run without them.
+func localBug(b localread.Bug, seed uint64, needs string) plantedBug {
+	return plantedBug{string(b), b, seed, needs + `.*local reads \{`, Options{}}
 }
 
 const (
@@ -68,6 +74,9 @@ var plantedBugs = []plantedBug{
 	bug(txn.CommitAfterExpiry, 41, spread+`.*Lease`),
 	bug(txn.ReadsIgnoreRenewals, 8, `Lease`),
 	bug(txn.IntentsNeedMembers, 263, `3 servers.*layouts \[spread.*Bank.*faults \[loseTwo\]; operations \[\]`),
+	localBug(localread.IgnoreWindow, 3, `faults \[\]`),
+	localBug(localread.IgnoreWindowIntents, 67, spread+`.*faults \[\]`),
+	localBug(localread.IgnoreHorizon, 25, `Lease.*faults \[\]`),
 }
 
 // TestPlantedBugs demands for each bug a seed that fails with it. A seed that is not recorded must
@@ -88,6 +97,20 @@ func TestPlantedBugs(t *testing.T) {
 	}
 	expectPlanted(t, planted, redisserver.Bugs)
 	expectPlanted(t, planted, order.Bugs)
+}
+
+func TestPlantedBugsLoseLocalReadRaces(t *testing.T) {
+	for _, race := range localReadRaces {
+		t.Run(string(race.bug), func(t *testing.T) {
+			plantedbug.Plant(race.bug)
+			defer plantedbug.Remove()
+			inGroup(t, race.options, race.spec, func(g *group) {
+				if race.run(g) == nil {
+					g.t.Error("the scenario does not find it")
+				}
+			})
+		})
+	}
 }
 
 func expectPlanted[B ~string](t *testing.T, planted map[string]bool, bugs []B) {

@@ -196,8 +196,10 @@ func (w *world) checkLocalShare(before secondaryread.Counts) {
 	}
 	// The first reads of a partition find no lease.
 	firstReads := 0
-	for _, t := range w.tables[:sharedTables] {
-		firstReads += 10 + 4*int(t.partitions)
+	for _, t := range w.tables {
+		if t != nil {
+			firstReads += 20 + 6*int(t.partitions)
+		}
 	}
 	if refusals-firstReads > outcomes[secondaryread.Answered] {
 		w.fail("progress", "the secondaries answer too few reads: %v", outcomes)

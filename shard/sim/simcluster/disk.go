@@ -106,6 +106,16 @@ func (d *Disk) StallStores() (heal func()) {
 	}
 }
 
+// CompactStores makes the open stores drop their expired records. No store may be closing.
+func (d *Disk) CompactStores() (err error) {
+	var stores []*mem.Store
+	d.locked(func() { stores = d.stores })
+	for _, s := range stores {
+		err = errors.Join(err, s.Compact(engine.CompactOptions{}))
+	}
+	return err
+}
+
 // DeleteReplicas deletes about half of the replicas of a server that is not running.
 func (d *Disk) DeleteReplicas(r *rand.Rand) error {
 	replicas, err := filepath.Glob(filepath.Join(d.dir, "*", datadir.ReplicasDir, "*"))
