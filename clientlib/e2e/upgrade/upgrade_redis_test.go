@@ -71,6 +71,10 @@ func (l *redisLoad) awaitRound() {
 }
 
 func (l *redisLoad) round(i int) {
+	if i%5 == 0 && l.conn != nil { // a server that has crashed may have no replica left to read from
+		l.conn.Close()
+		l.conn = nil
+	}
 	l.grow("small", i, i+1)
 	l.grow("large", largeKey+i, largeKey+i+1)
 	l.expect("+OK", "SET string %d PX 86400001", i)
