@@ -87,7 +87,7 @@ func localTargets(s *session, partitions int32) (targets []*target) {
 	return targets
 }
 
-// membersOf returns the servers of each partition as indexes of Cluster.Replicas, the primary first.
+// membersOf returns each partition's servers as indexes of Cluster.Replicas, the primary first.
 func (s *session) membersOf(t *target) (members [][]int) {
 	s.withClient(t, func(ctx context.Context, client *clientlib.Client) error {
 		config, err := client.QueryConfig(ctx, t.config.Table)
