@@ -127,6 +127,9 @@ func (l *localReads) waitsForClock() bool {
 	return true
 }
 
+// WaitsForClock implements transactions.Replica.
+func (r featureReplica) WaitsForClock() bool { return r.local != nil && r.local.waitsForClock() }
+
 // holdsRead takes over an admitted read if a secondary may have shown a write to its key that the
 // primary's store still lacks, and reports whether it did.
 func (l *localReads) holdsRead(d *session.Dest, req *proto.Request) bool {

@@ -66,6 +66,15 @@ func (g *group) members(part int) (servers []*simcluster.Server) {
 	return servers
 }
 
+// otherPrimary returns the primary of the second partition, and makes secondary one of both.
+func (g *group) otherPrimary() *simcluster.Server {
+	other := g.members(1)[0]
+	if other == g.secondary {
+		g.secondary, g.third = g.third, g.secondary
+	}
+	return other
+}
+
 // connect returns a function that executes commands on a new connection.
 func (g *group) connect(s *simcluster.Server) func(line string) string {
 	return g.redis(slices.Index(g.Replicas, s), "")
@@ -235,10 +244,7 @@ func (g *group) splitBehindSecondary() (err error) {
 // readDecidedTransaction begins to read at a secondary while an acknowledged transaction is still
 // an intent there.
 func (g *group) readDecidedTransaction() (err error) {
-	other := g.members(1)[0]
-	if other == g.secondary {
-		g.secondary = g.third
-	}
+	other := g.otherPrimary()
 	g.want(g.connect(g.primary), "mset a old b old c old d old", "OK")
 	time.Sleep(time.Second)
 	defer g.Network.Slow(g.primary.IP, other.IP, 300*ms)()
@@ -282,21 +288,40 @@ func (g *group) readEverywhere(servers []*simcluster.Server, pause time.Duration
 }
 
 func TestNoSecondaryShowsAKeyThatAClockStepHasExpired(t *testing.T) {
-	shift := filepath.Join(t.TempDir(), "shift")
-	t.Setenv(clustertime.EnvShift, shift)
-	inGroup(t, simcluster.Options{}, clientlib.TableSpec{}, func(g *group) {
-		atPrimary := g.connect(g.primary)
-		g.want(atPrimary, "set k v ex 600", "OK")
-		atSecondary := g.lease(g.secondary, "exists k")
-		testenv.Must(g.t, os.WriteFile(shift, []byte("1h"), 0o600))
-		for end := time.Now().Add(5 * time.Minute); atPrimary("exists k") == "1"; time.Sleep(20 * ms) {
-			if atSecondary("exists k"); time.Now().After(end) {
+	// The keys belong to both partitions, so MGET is a transaction.
+	for _, read := range []string{"get a", "mget a b c d"} {
+		t.Run(read, func(t *testing.T) {
+			shift := filepath.Join(t.TempDir(), "shift")
+			t.Setenv(clustertime.EnvShift, shift)
+			inGroup(t, simcluster.Options{}, twoSpreadPartitions, func(g *group) { g.readAfterClockStep(shift, read) })
+		})
+	}
+}
+
+func (g *group) readAfterClockStep(shiftFile, read string) {
+	other := g.otherPrimary()
+	atPrimary, atSecondary, keys := g.connect(g.primary), g.connect(g.secondary), strings.Fields(read)[1:]
+	for _, key := range keys {
+		g.want(atPrimary, "set "+key+" v ex 600", "OK")
+		g.lease(g.secondary, "exists "+key)
+	}
+	testenv.Must(g.t, os.WriteFile(shiftFile, []byte("1h"), 0o600))
+	end := time.Now().Add(5 * time.Minute)
+	for _, do := range []func(string) string{atPrimary, g.connect(other)} {
+		for do("time") < fmt.Sprint(end.Unix()) {
+			for _, key := range keys {
+				atSecondary("exists " + key) // keeps the leases
+			}
+			if time.Now().After(end) {
 				g.t.Fatal("the cluster time does not follow the clocks")
 			}
 		}
-		g.want(atSecondary, "exists k", "0")
-		g.lease(g.secondary, "exists k")
-	})
+	}
+	g.want(atPrimary, read, strings.TrimSpace(strings.Repeat("nil ", len(keys))))
+	for _, key := range keys {
+		g.want(atSecondary, "exists "+key, "0")
+	}
+	g.lease(g.secondary, "exists a")
 }
 
 func TestReadLimitCoversAllMembers(t *testing.T) {
