@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"bytes"
-	"encoding/binary"
-)
+import "encoding/binary"
 
 // The intents and decisions of transactions are records in numbered slots under a reserved hash
 // key. They have the form of tombstones from the far future, so readers take them for deleted and
@@ -29,9 +26,35 @@ func IsTransactionKey(key []byte) bool {
 	return len(key) == len(transactionPrefix)+4 && string(key[:len(transactionPrefix)]) == transactionPrefix
 }
 
-// MayHaveTransactionKey is false if no record of a batch has the key of a slot.
+// MayHaveTransactionKey is false if no record of a batch has the key of a slot. It is several
+// times as fast as a BatchReader.
 func MayHaveTransactionKey(batch []byte) bool {
-	return bytes.Contains(batch, []byte(transactionPrefix))
+	records, _, _ := splitBatch(batch)
+	for at := 0; at < len(records); {
+		isPut := records[at] == tagPut
+		start, end := fieldAt(records, at+1)
+		if end > len(records) || IsTransactionKey(records[start:end]) {
+			return true
+		}
+		at = end
+		if isPut {
+			_, at = fieldAt(records, at)
+		}
+	}
+	return false
+}
+
+// fieldAt returns the bounds of a length-prefixed string. A malformed one ends beyond the records.
+func fieldAt(records []byte, at int) (start, end int) {
+	length := 0
+	for shift := 0; at < len(records) && shift < 32; shift += 7 {
+		b := records[at]
+		length, at = length|int(b&0x7f)<<shift, at+1
+		if b < 0x80 {
+			return at, at + length
+		}
+	}
+	return at, len(records) + 1
 }
 
 // TransactionSlot reverses TransactionKey.

@@ -96,6 +96,9 @@ func (k *Keys) Check(r *consensus.Replica, hash uint64) Outcome {
 // Commit follows the mutations that the replica commits.
 func (k *Keys) Commit(list []consensus.Mutation) {
 	for i := range list {
+		if !engine.MayHaveTransactionKey(list[i].Batch) {
+			continue
+		}
 		for r := engine.ReadBatch(list[i].Batch); r.Next(); {
 			record := r.Record()
 			if engine.IsTransactionKey(record.Key) {
