@@ -6,6 +6,8 @@ import (
 	"pegasus/shard/sim/simcluster"
 )
 
+const replacements = "replacement of a meta server"
+
 // replaceMeta replaces a meta server, which may be dead. The first one stays, so that a server that
 // is cut off meanwhile still knows a member.
 func (f *injector) replaceMeta() {
@@ -13,8 +15,11 @@ func (f *injector) replaceMeta() {
 	if len(c.Metas) != 3 { // another replacement is under way
 		return
 	}
+	if !c.Metas[0].Running() && f.Counts[replacements] > 0 { // see the limits in meta-servers.md
+		return
+	}
 	f.with(c.Metas[1:], func(old *simcluster.Server) {
-		defer f.disturb(outage|delay, "replacement of a meta server", old.Name)()
+		defer f.disturb(outage|delay, replacements, old.Name)()
 		if f.rand.oneIn(2) {
 			f.control(old.Kill)
 		}
