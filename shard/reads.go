@@ -102,23 +102,17 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 		answers.of(p, &g.call, now)
 		key, outcome, value := b.Key(i), b.Outcome(i), b.Value(i)
 		env := answers.env
-		if g.timed {
-			env = p.envAt(g.time(p.nowMillis()))
+		if g.timed || !answers.may.strict || outcome == engine.NotFound {
+			env = answers.envOf(g, outcome, value, now)
+			if env == nil {
+				sh.replies.Fail(&g.call, proto.ErrInvalidState)
+				continue
+			}
 		}
-		refused := !answers.may.read(g.mode)
-		if g.mode == localRead {
-			refused = !p.local.allowsGet(env, outcome, value, now)
-			p.local.completeEnv(env)
-		} else if outcome == engine.NotFound && (g.timed || p.writes.LiveUntil() != 0) {
-			refused = refused || p.compactedSince(env.NowEpoch, now)
-		}
-		if !refused && outcome != engine.WouldBlock && p.hotReads.Sample(0, 1) == 0 {
+		if outcome != engine.WouldBlock && p.hotReads.Sample(0, 1) == 0 {
 			p.hotReads.Count(key)
 		}
 		switch {
-		case refused:
-			sh.replies.Fail(&g.call, proto.ErrInvalidState)
-			continue
 		case outcome == engine.WouldBlock:
 			g.setTime(env.Now()) // by the time of the answer, a renewal may have been committed
 			b.Defer(&sh.gets, i)
@@ -165,6 +159,25 @@ func (a *partitionAnswers) of(p *partition, c *session.Call, now int64) {
 		a.counted.End()
 		*a = partitionAnswers{p: p, may: p.mayAnswer(now), env: p.FreshEnv(), counted: p.newRun(c, now)}
 	}
+}
+
+// envOf returns the environment by which a get is answered, or nil if it must be refused.
+func (a *partitionAnswers) envOf(g *getCall, outcome engine.Outcome, value []byte, now int64) *rrdb.Env {
+	p, env := a.p, a.env
+	if g.timed {
+		env = p.envAt(g.time(p.nowMillis()))
+	}
+	switch {
+	case g.mode == localRead:
+		if !p.local.allowsGet(env, outcome, value, now) {
+			return nil
+		}
+		p.local.completeEnv(env)
+	case !a.may.read(g.mode),
+		outcome == engine.NotFound && (g.timed || p.writes.LiveUntil() != 0) && p.compactedSince(env.NowEpoch, now):
+		return nil
+	}
+	return env
 }
 
 // prepareGet encodes the result for a large value. It runs in a lane.

@@ -104,7 +104,8 @@ func answered(s *simcluster.Server) uint64 {
 func (g *group) lease(s *simcluster.Server, read string) func(string) string {
 	do, before := g.connect(s), answered(s)
 	testenv.Must(g.t, simcluster.Await(10*time.Second, func(context.Context) error {
-		if reply := do(read); answered(s) == before {
+		reply := do(read)
+		if answered(s) == before {
 			return fmt.Errorf("%s does not answer %s itself: %s", s.Name, read, reply)
 		}
 		return nil
