@@ -49,10 +49,10 @@
 // that has had all that the primary had prepared at a grant, which a rolled-back disk would lack.
 // Package localread has the rules for the keys that such a secondary may answer for.
 //
-// The primary grants a read lease only if its own leases last longer, and every member has confirmed
-// that it expects read leases. It asks for no change and marks no split before they have all ended,
-// and grants none while it wants a change or has asked for one. It revokes them, so it waits only
-// for a holder that is unreachable.
+// The primary grants a read lease only if its own leases last longer, and every member has
+// confirmed that it expects read leases. It asks for no change and marks no split before they have
+// all ended, and grants none while it wants a change or has asked for one. It revokes them, so it
+// waits only for a holder that is unreachable.
 //
 // A change that the primary has not asked for holds all commits until its read leases have ended.
 // A successor that waits for the end of the primary's leases has thereby waited for them. One that

@@ -23,7 +23,7 @@ type readLeases struct {
 	id uint64
 	// earlierUntil is the time by which the known read leases of earlier ballots have ended.
 	earlierUntil int64
-	// stoppedAt is the time of the last event that showed a primary with read leases to have stopped.
+	// stoppedAt is when a message last showed that a primary with read leases has stopped.
 	stoppedAt int64
 	// offered is true while the driver lets this replica grant leases as a primary.
 	offered bool

@@ -85,7 +85,7 @@ func trackAtPrimary(p *partition, r *tracking.Request, reply func(*tracking.Resp
 		reply(&tracking.Response{})
 		return
 	}
-	// A broadcast reports the expiry of the keys that anybody has read, so the primary takes all reads.
+	// A broadcast reports the expiry of every key that is read, so the primary takes all reads.
 	if len(r.Prefixes) > 0 && !p.local.endLeases() {
 		p.shard.loop.After(leasePause, func() { serveTracking(p, r, reply) })
 		return

@@ -20,8 +20,8 @@
 //	        Settled                    Horizon
 //	expired    |    the primary decides   |    alive
 //
-// No write that has found a record alive is on its way for a deadline up to Settled, and the primary
-// shows no expiry beyond Horizon while the lease runs (Promises). The secondary judges expiry by
-// Settled, and discards the result if a record that it found alive ends by Horizon, or if one that
-// it missed may have been dropped by a compaction after Settled. Its own clock decides nothing.
+// No write that has found a record alive is on its way for a deadline up to Settled, and the
+// primary shows no expiry beyond Horizon while the lease runs (Promises). The secondary judges
+// expiry by Settled, and discards the result if a record that it found alive ends by Horizon, or if
+// one that it missed may have been dropped by a compaction after Settled.
 package localread

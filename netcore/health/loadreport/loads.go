@@ -94,7 +94,7 @@ func digest(r *proto.ReplicaLoad) uint64 {
 		number(int64(len(s)))
 	}
 	text(r.DiskTag)
-	// UnflushedBytes and SecondaryReads are left out: a leader of an older release does not see them.
+	// UnflushedBytes and SecondaryReads are left out: a leader of an older release lacks them.
 	for _, n := range [...]int64{
 		r.Bytes, r.ReadsPerSec, r.WritesPerSec, r.ReadBytesPerS, r.WriteBytesPerS, int64(r.ManualCompact), r.ManualCompactEnded,
 		r.ReadP50, r.ReadP99, r.WriteP50, r.WriteP99,

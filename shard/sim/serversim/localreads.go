@@ -175,8 +175,8 @@ func (w *world) secondaryReads() (sum secondaryread.Counts) {
 	return sum
 }
 
-// checkLocalShare checks that secondaries have answered a fair share of their reads since an earlier
-// count. It excuses the keys that are being written or about to expire, which the workloads prefer.
+// checkLocalShare checks that secondaries have answered a fair share of their reads since an
+// earlier count. It excuses keys that are being written or about to expire, which workloads prefer.
 func (w *world) checkLocalShare(before secondaryread.Counts) {
 	if w.local == nil {
 		return

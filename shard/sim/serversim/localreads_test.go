@@ -263,7 +263,7 @@ func (g *group) readDecidedTransaction() (err error) {
 	return err
 }
 
-// readEverywhere has a client of each server repeat a read during a step, and returns their replies.
+// readEverywhere has a client of each server repeat a read during a step, and returns the replies.
 func (g *group) readEverywhere(servers []*simcluster.Server, pause time.Duration, read string, step func()) (replies map[string]int) {
 	var mu sync.Mutex
 	var clients sync.WaitGroup
