@@ -126,6 +126,20 @@ func (v avoidance) relieve(primary *member) (act action, ok bool) {
 	return act, false
 }
 
+// standbyCandidate returns the member that was lost last. A group that is too small to take writes
+// falls back on an earlier one that is barred: a new primary does not inherit the standbys.
+func (v avoidance) standbyCandidate() proto.NodeID {
+	drops := v.p.LastDrops
+	if v.p.Members() < int(v.c.MinReplicas(v.a)) {
+		for _, id := range slices.Backward(drops) {
+			if m := v.c.byID[id]; m != nil && m.alive && v.barred(id) && !v.p.IsMember(id) {
+				return id
+			}
+		}
+	}
+	return drops[len(drops)-1]
+}
+
 // restore handles the former member of an incomplete group that is or was barred: it finds a
 // primary that reaches it, keeps it as a standby, or readmits it. ok is false if the group may look
 // for another server.
@@ -155,7 +169,7 @@ func (v avoidance) restore(now Now, primary *member, out *Effects) (act action, 
 	if len(v.p.LastDrops) == 0 {
 		return act, false
 	}
-	last := c.byID[v.p.LastDrops[len(v.p.LastDrops)-1]]
+	last := c.byID[v.standbyCandidate()]
 	if last == nil || !last.alive || !v.barred(last.id) || v.p.IsMember(last.id) || c.st.Node(last.id).Mode != state.NodeInService ||
 		c.st.BlackListed(last.id) || last.failure(v.g) != "" || last.gaveUp(v.g) || c.misfit(last, v.g, v.p) {
 		return act, false

@@ -21,3 +21,12 @@ func TestSameSeedSameTraceWithLocalReads(t *testing.T) {
 		t.Errorf("hash %x, then %x", a.Hash, b.Hash)
 	}
 }
+
+func TestLocalReadSeedsThatHaveFailed(t *testing.T) {
+	for _, seed := range []uint64{
+		7029424966995657, // a probation begins after the storm
+		7029441768334707, // the primary stalls just after a secondary was put on probation
+	} {
+		report(t, Run(DrawLocalReads(seed), nil))
+	}
+}
