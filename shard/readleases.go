@@ -94,7 +94,11 @@ func (l *localReads) grant(from proto.NodeID, m *proto.ReplMessage) {
 	if !p.replica.MayGrantReadLease(now) || l.waitsForClock() || !l.settle(wall) {
 		return
 	}
-	terms := g.promises.Promise(g.settled, wall, now, p.replica.ReadLeaseEnd(p.shard.recent()))
+	until := p.replica.ReadLeaseEnd(p.shard.recent())
+	if !p.txns.AllowsReadLease(until) {
+		return
+	}
+	terms := g.promises.Promise(g.settled, wall, now, until)
 	terms.Partitions = p.partitions()
 	l.message = terms.Append(l.message[:0])
 	p.step(&consensus.Event{Kind: consensus.EventGrantReadLease, Node: from, Message: m, Batch: l.message})
@@ -129,6 +133,11 @@ func (l *localReads) waitsForClock() bool {
 
 // WaitsForClock implements transactions.Replica.
 func (r featureReplica) WaitsForClock() bool { return r.local != nil && r.local.waitsForClock() }
+
+// EndsReadLeasesBy implements transactions.Replica.
+func (r featureReplica) EndsReadLeasesBy(at int64) bool {
+	return !r.replica.ReadLeasesRun(at) || plantedbug.Is(localread.IgnoreGuards) || r.local.endLeases()
+}
 
 // holdsRead takes over an admitted read if a secondary may have shown a write to its key that the
 // primary's store still lacks, and reports whether it did.

@@ -22,6 +22,8 @@ const (
 	SettleEarly Bug = "local-read-settles-early"
 	// IgnoreCompactions breaks the rule that a record which may have been dropped is not missed.
 	IgnoreCompactions Bug = "local-read-ignores-compactions"
+	// IgnoreGuards breaks the rule that no lease runs while a transaction relies on a guard.
+	IgnoreGuards Bug = "local-read-ignores-guards"
 	// IgnoreBacklog breaks the rule that a stalled primary holds the reads of its backlog's keys.
 	IgnoreBacklog Bug = "primary-ignores-backlog"
 	// BlockBeforeLeasesEnd breaks the rule that reads count as blocked when no lease runs.

@@ -9,6 +9,9 @@
 // because its transaction may be decided already. The check precedes the read, whose store must
 // have every mutation that was committed by then. A later state is as good.
 //
+// The guards by which package txn holds reads near an expiry are known only to the primary, which
+// therefore ends the leases before it relies on one.
+//
 // A secondary may apply a mutation before the primary does. So a primary whose store is stalled
 // makes the reads of the keys in its backlog wait.
 //

@@ -17,6 +17,7 @@ type grantingHost struct {
 func (*grantingHost) Now() int64                  { return 0 }
 func (*grantingHost) After(time.Duration, func()) {}
 func (*grantingHost) Leased() bool                { return true }
+func (*grantingHost) EndsReadLeasesBy(int64) bool { return true }
 func (*grantingHost) Timestamp() int64            { return 0 }
 func (*grantingHost) Reserve(int) bool            { return true }
 

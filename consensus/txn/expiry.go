@@ -18,11 +18,17 @@ import (
 //
 // Further locks come after the time by which the evaluation judges expiry. Their records may have
 // been written by a client that has seen an expiry since, so such an attempt starts again.
+//
+// Secondaries that answer reads know of intents, but not of guards. So their read leases end before
+// a guard is relied on, and none is granted that would last until a guarded branch is overdue.
 
 // guardDuration is how long a home guards all locks after an expiry has overtaken a transaction. On
 // busy keys, a second attempt for each transaction could otherwise exceed the clients' timeouts for
 // good.
 const guardDuration = int64(time.Second)
+
+// readLeasePoll is how often a guarded lock asks whether the read leases have ended.
+const readLeasePoll = 2 * time.Millisecond
 
 // overdueBuckets is the number of groups of hashes for which Partition.overdueUntil has a time.
 const overdueBuckets = 64
@@ -53,10 +59,13 @@ func (c *coordinator) precedesExpiry(a *attempt) bool {
 	if !limited || plantedbug.Is(CommitAfterExpiry) {
 		return true
 	}
-	if left <= 0 {
-		c.p.guardUntil = c.p.host.Now() + guardDuration
+	home, now := c.p.branches[a.id], c.p.host.Now()
+	if left > 0 && !c.guardsLocks && home.hasExclusiveLock() && !c.p.host.EndsReadLeasesBy(now+min(int64(left), never-now)) {
+		left = 0
 	}
-	home := c.p.branches[a.id]
+	if left <= 0 {
+		c.p.guardUntil = now + guardDuration
+	}
 	home.isGuarded = c.guardsLocks || !plantedbug.Is(UnguardedHome)
 	home.setLifetime(max(left, 1))
 	return left > 0 || c.guardsLocks
@@ -72,6 +81,20 @@ func (b *branch) setLifetime(left time.Duration) {
 }
 
 func (b *branch) isOverdue(now int64) bool { return b.blocksReads() && now >= b.overdueAt }
+
+func (b *branch) hasExclusiveLock() bool {
+	return slices.ContainsFunc(b.locks, func(l Lock) bool { return l.Write })
+}
+
+// reliesOnGuard reports whether only the primary knows that reads must wait for the branch.
+func (b *branch) reliesOnGuard() bool {
+	return b.isGuarded && b.stage < stagePrepared && b.blocksReads() && b.hasExclusiveLock()
+}
+
+// AllowsReadLease reports whether secondaries may answer reads until a time of the host's clock.
+func (p *Partition) AllowsReadLease(until int64) bool {
+	return !slices.ContainsFunc(p.branchList, func(b *branch) bool { return b.overdueAt < until && b.reliesOnGuard() })
+}
 
 // Overdue reports whether any transaction is overdue now, or may be.
 func (p *Partition) Overdue() bool {

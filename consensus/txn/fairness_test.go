@@ -35,11 +35,12 @@ func newTable() *table {
 	return w
 }
 
-func (w *table) Now() int64      { return w.now }
-func (*table) Leased() bool      { return true }
-func (*table) Timestamp() int64  { return 0 }
-func (*table) Observe(int64)     {}
-func (*table) Skewed(int64) bool { return false }
+func (w *table) Now() int64                { return w.now }
+func (*table) Leased() bool                { return true }
+func (*table) EndsReadLeasesBy(int64) bool { return true }
+func (*table) Timestamp() int64            { return 0 }
+func (*table) Observe(int64)               {}
+func (*table) Skewed(int64) bool           { return false }
 
 func (w *table) Reserve(bytes int) bool {
 	w.memoryBytes += bytes

@@ -19,6 +19,9 @@ type Host interface {
 	Execute(s *Step)
 	// Leased reports whether the replica may answer reads of all its keys at this moment.
 	Leased() bool
+	// EndsReadLeasesBy reports whether no secondary answers reads from a time of Now on. If one may,
+	// it begins to end their leases.
+	EndsReadLeasesBy(at int64) bool
 	// Timestamp returns an upper bound of the timestamps of the partition's mutations.
 	Timestamp() int64
 	// Observe gives the mutations of all later steps timestamps after one of another partition.

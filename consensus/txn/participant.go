@@ -209,6 +209,14 @@ func (p *Partition) executeReads(b *branch, reads []byte) {
 		return
 	}
 	b.stage = stageReading
+	if b.reliesOnGuard() && !p.host.EndsReadLeasesBy(p.host.Now()) {
+		p.after(readLeasePoll, func() {
+			if b.stage == stageReading {
+				p.executeReads(b, reads)
+			}
+		})
+		return
+	}
 	s := &Step{Kind: Read, Payload: reads}
 	done := func(o Outcome) {
 		switch {

@@ -126,6 +126,7 @@ var localReadRaces = []struct {
 	{bug: localread.BlockBeforeLeasesEnd, options: simcluster.Options{ReplicaCount: 6}, run: (*group).replaceTableBehindSecondary},
 	{bug: localread.IgnorePartitions, run: (*group).splitBehindSecondary},
 	{bug: localread.SkipIntentLoad, spec: twoSpreadPartitions, run: (*group).readDecidedTransaction},
+	{bug: localread.IgnoreGuards, spec: twoSpreadPartitions, run: (*group).decideNearDeadline},
 	{bug: localread.IgnoreIntents, spec: twoSpreadPartitions, run: (*group).readDecidedTransaction},
 }
 
@@ -240,6 +241,34 @@ func (g *group) splitBehindSecondary() (err error) {
 		}
 	}
 	return err
+}
+
+// decideNearDeadline has a transaction write one key, and find another alive just before it
+// expires. A secondary of the first key misses the decision.
+func (g *group) decideNearDeadline() error {
+	other := g.otherPrimary()
+	var keys [2]string // by partition
+	for i := 0; keys[0] == "" || keys[1] == ""; i++ {
+		key := fmt.Sprint("k", i)
+		keys[proto.KeyHash([]byte(key))%2] = key
+	}
+	deadline := time.Now().Truncate(time.Second).Add(4*time.Second - ms)
+	g.want(g.connect(g.primary), "set "+keys[0]+" old", "OK")
+	g.want(g.connect(other), fmt.Sprint("set ", keys[1], " v pxat ", deadline.UnixMilli()), "OK")
+	do := g.lease(g.secondary, "get "+keys[0])
+	for ; time.Until(deadline) > 100*ms; time.Sleep(10 * ms) {
+		do("get " + keys[0])
+	}
+	time.AfterFunc(200*ms, g.Network.Cut(g.primary.IP, g.secondary.IP))
+	const script = `eval "redis.call('set',KEYS[1],'new') return redis.call('exists',KEYS[2])" 2 `
+	foundAlive := g.begin(g.primary, script+keys[0]+" "+keys[1])
+	time.Sleep(time.Until(deadline) + 10*ms)
+	g.want(g.connect(other), "exists "+keys[1], "0")
+	afterExpiry := do("get " + keys[0])
+	if foundAlive() == "1" {
+		return expectReply("the read after the expiry", afterExpiry, "new")
+	}
+	return expectReply("the script's reply", foundAlive(), "0")
 }
 
 // readDecidedTransaction begins to read at a secondary while an acknowledged transaction is still

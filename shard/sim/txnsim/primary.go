@@ -276,3 +276,6 @@ func (p *primary) Reserve(bytes int) bool {
 	p.reservedBytes += bytes
 	return true
 }
+
+// EndsReadLeasesBy implements txn.Host. Only primaries answer reads in this model.
+func (p *primary) EndsReadLeasesBy(int64) bool { return true }

@@ -95,6 +95,8 @@ type Replica interface {
 	// WaitsForClock reports whether it must show no expiry, because its clock has stepped beyond
 	// the terms of a secondary's read lease.
 	WaitsForClock() bool
+	// EndsReadLeasesBy is that of txn.Host.
+	EndsReadLeasesBy(at int64) bool
 	// WriteRefusal returns the reason for which it takes no new write, or proto.ErrOK. A full
 	// disk still takes one that only removes data.
 	WriteRefusal(onlyRemoves bool) proto.ErrCode
@@ -233,6 +235,11 @@ func (t *Primary) Leftover() string { return t.state.Leftover() }
 // time of Loop.Recent. t may be nil.
 func (t *Primary) CompleteAt(at int64) bool { return t == nil || t.state.CompleteAt(at) }
 
+// AllowsReadLease is txn.Partition.AllowsReadLease. t may be nil.
+func (t *Primary) AllowsReadLease(until int64) bool {
+	return t == nil || t.state.AllowsReadLease(until)
+}
+
 // Doubts returns the intents and decisions of a minimum age. t may be nil.
 func (t *Primary) Doubts(age time.Duration) []txn.Doubt {
 	if t == nil || !t.state.Serving() {
@@ -260,6 +267,8 @@ func (h *host) Timestamp() int64                 { return h.replica.Writer().Flo
 func (h *host) Leased() bool {
 	return h.replica.Leased() && !h.replica.HoldsWrites() && !h.isOutdated()
 }
+
+func (h *host) EndsReadLeasesBy(at int64) bool { return h.replica.EndsReadLeasesBy(at) }
 
 func (h *host) Observe(timestamp int64) {
 	if h.replica.TimestampLead() != 0 {
