@@ -83,6 +83,7 @@ func (p *pipeliner) replaceLease() {
 	}
 	if l := p.newLease(p.rand.between(p.writeTime()*3, p.writeTime()*3+p.think)); l != nil {
 		p.history.leases[l.table] = l
+		p.Counts["short leases"]++
 	}
 }
 

@@ -189,7 +189,8 @@ func (w *world) checkLocalShare(before secondaryread.Counts) {
 		w.Counts["calm reads at secondaries: "+outcome.String()] += n
 		switch {
 		case outcome == secondaryread.Answered, outcome == secondaryread.Write, outcome == secondaryread.Expiry:
-		case outcome == secondaryread.NoLease && w.Counts["broadcast caches"] > 0:
+		case outcome == secondaryread.NoLease && w.Counts["broadcast caches"]+w.Counts["short leases"] > 0:
+			// Broadcasts end read leases, and so do transactions on keys that are about to expire.
 		default:
 			refusals += n
 		}
