@@ -158,6 +158,7 @@ func (j *Journal) sameGroup(cfg *Config, changed bool) error {
 		return nil
 	}
 	return fmt.Errorf("journal: the data directory belongs to the group %v, but the configuration says %v. "+
+		"If the other members were replaced while this one was down, move its data directory away and start it again. "+
 		"If the addresses of the meta servers have changed, stop all of them, save the state of the last leader with "+
 		"`pegasus-meta --config FILE --backup BACKUP`, move the data directories of all away, and run "+
 		"`pegasus-meta --config FILE --restore BACKUP` on each", have, cfg.Members)

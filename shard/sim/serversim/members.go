@@ -15,7 +15,8 @@ func (f *injector) replaceMeta() {
 	if len(c.Metas) != 3 { // another replacement is under way
 		return
 	}
-	if !c.Metas[0].Running() && f.Counts[replacements] > 0 { // see the limits in conf/docs/operate/meta-servers.md
+	// The first one would need an empty disk afterwards; see conf/docs/operate/meta-servers.md.
+	if !c.Metas[0].Running() && f.Counts[replacements] > 0 {
 		return
 	}
 	f.with(c.Metas[1:], func(old *simcluster.Server) {
