@@ -331,7 +331,16 @@ func (c *coordinator) commit(a *attempt, participants []Range) {
 	p := c.p
 	s := &Step{Payload: a.home.Writes}
 	writes := len(participants)+len(s.Payload) > 0
-	if writes && !c.precedesExpiry(a) {
+	switch left, limited := c.t.Lifetime(); {
+	case !writes || !limited:
+	case c.waitsForReadLeases(a, left):
+		p.after(readLeasePoll, func() {
+			if c.attempt == a {
+				c.commit(a, participants)
+			}
+		})
+		return
+	case !c.precedesExpiry(a, left):
 		c.guardsLocks = true
 		c.restart(0)
 		return

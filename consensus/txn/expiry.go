@@ -27,7 +27,7 @@ import (
 // good.
 const guardDuration = int64(time.Second)
 
-// readLeasePoll is how often a guarded lock asks whether the read leases have ended.
+// readLeasePoll is how often a guard asks whether the read leases have ended.
 const readLeasePoll = 2 * time.Millisecond
 
 // overdueBuckets is the number of groups of hashes for which Partition.overdueUntil has a time.
@@ -53,19 +53,25 @@ func (c *coordinator) expiredDuringLocking(a *attempt) bool {
 	return limited && left <= 0
 }
 
-// precedesExpiry reports whether a prepared attempt may be decided.
-func (c *coordinator) precedesExpiry(a *attempt) bool {
-	left, limited := c.t.Lifetime()
-	if !limited || plantedbug.Is(CommitAfterExpiry) {
+// waitsForReadLeases reports whether a read lease of the home would outlast the lifetime that is
+// left to a prepared attempt, at whose end the home relies on its guard.
+func (c *coordinator) waitsForReadLeases(a *attempt, left time.Duration) bool {
+	if left <= 0 || c.guardsLocks || !c.p.branches[a.id].hasExclusiveLock() {
+		return false
+	}
+	now := c.p.host.Now()
+	return !c.p.host.EndsReadLeasesBy(now + min(int64(left), never-now))
+}
+
+// precedesExpiry reports whether a prepared attempt with a limited lifetime may be decided.
+func (c *coordinator) precedesExpiry(a *attempt, left time.Duration) bool {
+	if plantedbug.Is(CommitAfterExpiry) {
 		return true
 	}
-	home, now := c.p.branches[a.id], c.p.host.Now()
-	if left > 0 && !c.guardsLocks && home.hasExclusiveLock() && !c.p.host.EndsReadLeasesBy(now+min(int64(left), never-now)) {
-		left = 0
-	}
 	if left <= 0 {
-		c.p.guardUntil = now + guardDuration
+		c.p.guardUntil = c.p.host.Now() + guardDuration
 	}
+	home := c.p.branches[a.id]
 	home.isGuarded = c.guardsLocks || !plantedbug.Is(UnguardedHome)
 	home.setLifetime(max(left, 1))
 	return left > 0 || c.guardsLocks

@@ -17,6 +17,7 @@ type table struct {
 	memoryBytes   int
 	resultBytes   int  // bytes of each read
 	dropsMessages bool // messages are lost
+	readLeasesEnd int64
 }
 
 type event struct {
@@ -35,12 +36,12 @@ func newTable() *table {
 	return w
 }
 
-func (w *table) Now() int64                { return w.now }
-func (*table) Leased() bool                { return true }
-func (*table) EndsReadLeasesBy(int64) bool { return true }
-func (*table) Timestamp() int64            { return 0 }
-func (*table) Observe(int64)               {}
-func (*table) Skewed(int64) bool           { return false }
+func (w *table) Now() int64                     { return w.now }
+func (*table) Leased() bool                     { return true }
+func (w *table) EndsReadLeasesBy(at int64) bool { return at >= w.readLeasesEnd }
+func (*table) Timestamp() int64                 { return 0 }
+func (*table) Observe(int64)                    {}
+func (*table) Skewed(int64) bool                { return false }
 
 func (w *table) Reserve(bytes int) bool {
 	w.memoryBytes += bytes
@@ -104,9 +105,10 @@ func (w *table) wantNoLeftover(t *testing.T) {
 // transfer reads and writes some hashes, of which the first is even.
 type transfer struct {
 	hashes        []uint64
-	writesNothing bool // it writes nothing
-	expiring      bool // a record that it has read expires at once
-	clientHasLeft bool // its client has
+	writesNothing bool          // it writes nothing
+	expiring      bool          // a record that it has read expires at once
+	clientHasLeft bool          // its client has
+	lifetime      time.Duration // instead of at once
 	onEnd         func()
 
 	evaluations    int
@@ -136,7 +138,7 @@ func (x *transfer) Evaluate(parts []Part, done func(...Part)) {
 	done()
 }
 
-func (x *transfer) Lifetime() (time.Duration, bool) { return 0, x.expiring }
+func (x *transfer) Lifetime() (time.Duration, bool) { return x.lifetime, x.expiring }
 func (x *transfer) Abandoned() bool                 { return x.clientHasLeft }
 func (x *transfer) Reject(r *Response)              { x.rejection = r.Status }
 func (x *transfer) Fail(proto.ErrCode)              { x.end() }
@@ -291,6 +293,17 @@ func TestRecordsThatKeepExpiringCostOneFurtherAttempt(t *testing.T) {
 		if !x.decided || x.evaluations != want {
 			t.Errorf("decided %v after %d evaluations, want %d", x.decided, x.evaluations, want)
 		}
+	}
+	w.wantNoLeftover(t)
+}
+
+func TestDecisionWaitsForReadLeasesThatOutlastAnExpiry(t *testing.T) {
+	w := newTable()
+	w.readLeasesEnd = int64(time.Hour)
+	x := w.begin(&transfer{hashes: []uint64{0, 1}, expiring: true, lifetime: time.Second}, Options{})
+	w.After(500*time.Millisecond, func() { w.readLeasesEnd = w.now })
+	if took := w.runUntil(t, x.hasEnded); took < 500*time.Millisecond || !x.decided || x.evaluations != 1 {
+		t.Errorf("decided %v after %v and %d evaluations", x.decided, took, x.evaluations)
 	}
 	w.wantNoLeftover(t)
 }
