@@ -50,7 +50,7 @@ func (p *pipeliner) holdLease() {
 
 func (p *pipeliner) useLease() command {
 	l := p.history.leases[p.target]
-	if l == nil {
+	if l == nil || p.countsLocalReads {
 		return p.get()
 	}
 	return p.useOf(l)
@@ -83,7 +83,6 @@ func (p *pipeliner) replaceLease() {
 	}
 	if l := p.newLease(p.rand.between(p.writeTime()*3, p.writeTime()*3+p.think)); l != nil {
 		p.history.leases[l.table] = l
-		p.Counts["short leases"]++
 	}
 }
 

@@ -175,12 +175,16 @@ func (w *world) secondaryReads() (sum secondaryread.Counts) {
 	return sum
 }
 
-// checkLocalShare checks that secondaries have answered a fair share of their reads since an
-// earlier count. It excuses keys that are being written or about to expire, which workloads prefer.
-func (w *world) checkLocalShare(before secondaryread.Counts) {
+// checkLocalShare checks that secondaries answer a fair share of their reads during most of the
+// calm phase. It excuses keys that are being written or about to expire, which workloads prefer.
+func (w *world) checkLocalShare() {
 	if w.local == nil {
 		return
 	}
+	w.countsLocalReads = true
+	before := w.secondaryReads()
+	w.sleep(calmTime * 3 / 4)
+	w.countsLocalReads = false
 	outcomes, refusals := map[secondaryread.Outcome]int{}, 0
 	for i, after := range w.secondaryReads() {
 		outcome, n := secondaryread.Outcome(i), max(int(after)-int(before[i]), 0)
@@ -189,8 +193,7 @@ func (w *world) checkLocalShare(before secondaryread.Counts) {
 		w.Counts["calm reads at secondaries: "+outcome.String()] += n
 		switch {
 		case outcome == secondaryread.Answered, outcome == secondaryread.Write, outcome == secondaryread.Expiry:
-		case outcome == secondaryread.NoLease && w.Counts["broadcast caches"]+w.Counts["short leases"] > 0:
-			// Broadcasts end read leases, and so do transactions on keys that are about to expire.
+		case outcome == secondaryread.NoLease && w.Counts["broadcast caches"] > 0:
 		default:
 			refusals += n
 		}

@@ -62,9 +62,11 @@ type world struct {
 	streams  uint64
 	phase    phase
 	calmFrom time.Duration // 0 until then
-	ticks    int           // of the logical clock that orders calls and replies
-	numbers  int
-	events   []string
+	// countsLocalReads suspends the use of short leases, whose transactions end the read leases.
+	countsLocalReads bool
+	ticks            int // of the logical clock that orders calls and replies
+	numbers          int
+	events           []string
 
 	// The goroutines that end with the phases storming, calm and draining.
 	troublemakers, clients, contenders sync.WaitGroup
@@ -126,10 +128,9 @@ func (w *world) run() {
 	w.must("progress", "the return of local reads", recoveryTime, w.restoreLocalReads)
 	w.sleep(settleTime)
 	w.calmFrom = w.now()
-	before := w.secondaryReads()
 	w.enter(calm, &w.troublemakers)
-	w.sleep(calmTime)
-	w.checkLocalShare(before)
+	w.checkLocalShare()
+	w.sleep(w.calmFrom + calmTime - w.now())
 	w.enter(draining, &w.clients)
 	w.enter(over, &w.contenders)
 	for _, audit := range w.audits {
