@@ -166,7 +166,7 @@ func (p *partition) mayReadAt(backup bool, now int64) bool {
 	if backup && (p.replica.Role() == consensus.Primary || p.replica.Role() == consensus.Secondary) {
 		return true
 	}
-	return p.committed.Readable() && p.replica.MayRead(now)
+	return p.committed.Readable() && p.replica.MayRead(now) && (p.local == nil || !p.local.breaksTerms())
 }
 
 // permission is what mayRead says of both kinds of reads, asked once for all reads that finished

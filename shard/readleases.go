@@ -95,7 +95,7 @@ func (l *localReads) grant(from proto.NodeID, m *proto.ReplMessage) {
 		return
 	}
 	until := p.replica.ReadLeaseEnd(p.shard.recent())
-	if !p.txns.AllowsReadLease(until) {
+	if !p.txns.AllowsReadLease(until) && !plantedbug.Is(localread.GrantDuringGuard) {
 		return
 	}
 	terms := g.promises.Promise(g.settled, wall, now, until)
@@ -118,21 +118,22 @@ func (l *localReads) settle(wall int64) bool {
 	return g.settled != 0
 }
 
-// waitsForClock reports whether a step of the clock has broken the terms of a running lease.
+// breaksTerms reports whether a step of the clock has broken the terms of a lease that may run.
+func (l *localReads) breaksTerms() bool {
+	return l.granter.settled != 0 && l.granter.promises.Broken(l.p.nowMillis(), l.p.shard.recent())
+}
+
+// waitsForClock ends the leases whose terms are broken, and reports whether one still runs.
 func (l *localReads) waitsForClock() bool {
-	g := &l.granter
-	if g.settled == 0 || !g.promises.Broken(l.p.nowMillis(), l.p.shard.recent()) {
+	if !l.breaksTerms() {
 		return false
 	}
 	if l.endLeases() {
-		g.promises = localread.Promises{}
+		l.granter.promises = localread.Promises{}
 		return false
 	}
 	return true
 }
-
-// WaitsForClock implements transactions.Replica.
-func (r featureReplica) WaitsForClock() bool { return r.local != nil && r.local.waitsForClock() }
 
 // EndsReadLeasesBy implements transactions.Replica.
 func (r featureReplica) EndsReadLeasesBy(at int64) bool {

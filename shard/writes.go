@@ -54,8 +54,8 @@ func (p *partition) Evaluable() (bool, proto.ErrCode) {
 	if !p.mayWrite() || p.settled() == nil {
 		return false, proto.ErrInvalidState
 	}
-	if p.shard.pubsub.Congested(p.app.AppName) { // the queue tries again by itself
-		return false, proto.ErrOK
+	if p.shard.pubsub.Congested(p.app.AppName) || p.local != nil && p.local.waitsForClock() {
+		return false, proto.ErrOK // the queue tries again by itself
 	}
 	return p.committed.CaughtUp(p.replica.Committed()) && p.committed.Readable() && !p.writes.Ingests(), proto.ErrOK
 }

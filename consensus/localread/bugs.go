@@ -24,6 +24,10 @@ const (
 	IgnoreCompactions Bug = "local-read-ignores-compactions"
 	// IgnoreGuards breaks the rule that no lease runs while a transaction relies on a guard.
 	IgnoreGuards Bug = "local-read-ignores-guards"
+	// GrantDuringGuard breaks the rule that no lease begins while a transaction relies on a guard.
+	GrantDuringGuard Bug = "grant-during-guard"
+	// IgnoreClockSteps breaks the rule that the primary keeps to the terms after a clock step.
+	IgnoreClockSteps Bug = "primary-ignores-clock-steps"
 	// IgnoreBacklog breaks the rule that a stalled primary holds the reads of its backlog's keys.
 	IgnoreBacklog Bug = "primary-ignores-backlog"
 	// BlockBeforeLeasesEnd breaks the rule that reads count as blocked when no lease runs.

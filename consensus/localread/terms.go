@@ -85,7 +85,7 @@ func (p *Promises) Promise(settled, wall, now, until int64) Terms {
 // Broken reports whether the wall clock has stepped out of the terms of a lease that may still
 // run. The primary must then serve no request until its leases have ended.
 func (p *Promises) Broken(wall, now int64) bool {
-	return p.older.broken(wall, now) || p.newer.broken(wall, now)
+	return (p.older.broken(wall, now) || p.newer.broken(wall, now)) && !plantedbug.Is(IgnoreClockSteps)
 }
 
 func (p *period) broken(wall, now int64) bool {

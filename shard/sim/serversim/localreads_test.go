@@ -34,6 +34,7 @@ type group struct {
 
 // inGroup runs a test. The table has one partition, unless spec says otherwise.
 func inGroup(t *testing.T, o simcluster.Options, spec clientlib.TableSpec, test func(*group)) {
+	t.Setenv(clustertime.EnvShift, filepath.Join(t.TempDir(), "shift"))
 	testenv.Must(t, simcluster.Virtual(t, func(t *testing.T) {
 		g := &group{site: site{t: t, auditPath: filepath.Join(t.TempDir(), "audit.log")}}
 		log, err := audit.Open(audit.Options{Path: g.auditPath})
@@ -94,6 +95,11 @@ func (g *group) want(do func(string) string, line, want string) {
 	}
 }
 
+// stepClocks sets all clocks an hour ahead. The cluster time follows within seconds.
+func (g *group) stepClocks() {
+	testenv.Must(g.t, os.WriteFile(os.Getenv(clustertime.EnvShift), []byte("1h"), 0o600))
+}
+
 func answered(s *simcluster.Server) uint64 {
 	var sum secondaryread.Counts
 	s.Node.CountSecondaryReads(&sum)
@@ -127,6 +133,8 @@ var localReadRaces = []struct {
 	{bug: localread.IgnorePartitions, run: (*group).splitBehindSecondary},
 	{bug: localread.SkipIntentLoad, spec: twoSpreadPartitions, run: (*group).readDecidedTransaction},
 	{bug: localread.IgnoreGuards, spec: twoSpreadPartitions, run: (*group).decideNearDeadline},
+	{bug: localread.GrantDuringGuard, options: simcluster.Options{ColdShare: 1}, spec: twoSpreadPartitions, run: (*group).delayDecision},
+	{bug: localread.IgnoreClockSteps, options: simcluster.Options{ColdShare: 1}, run: (*group).stepClockDuringQueuedScripts},
 	{bug: localread.IgnoreIntents, spec: twoSpreadPartitions, run: (*group).readDecidedTransaction},
 }
 
@@ -243,32 +251,99 @@ func (g *group) splitBehindSecondary() (err error) {
 	return err
 }
 
-// decideNearDeadline has a transaction write one key, and find another alive just before it
-// expires. A secondary of the first key misses the decision.
-func (g *group) decideNearDeadline() error {
-	other := g.otherPrimary()
-	var keys [2]string // by partition
-	for i := 0; keys[0] == "" || keys[1] == ""; i++ {
-		key := fmt.Sprint("k", i)
-		keys[proto.KeyHash([]byte(key))%2] = key
+// expiryRace is a transaction that writes a key of the first partition, and finds a key of the
+// second one alive just before its deadline.
+type expiryRace struct {
+	*group
+	other             *simcluster.Server
+	written, expiring string
+	deadline          time.Time
+}
+
+func (g *group) newExpiryRace() expiryRace {
+	r := expiryRace{group: g, other: g.otherPrimary(), deadline: time.Now().Truncate(time.Second).Add(4*time.Second - ms)}
+	r.written, r.expiring = keyOf("written", 0), keyOf("expiring", 1)
+	g.want(g.connect(g.primary), "set "+r.written+" old", "OK")
+	g.want(g.connect(r.other), fmt.Sprint("set ", r.expiring, " v pxat ", r.deadline.UnixMilli()), "OK")
+	return r
+}
+
+// keyOf returns a key in one of two partitions.
+func keyOf(name string, partition uint64) string {
+	for proto.KeyHash([]byte(name))%2 != partition {
+		name += "x"
 	}
-	deadline := time.Now().Truncate(time.Second).Add(4*time.Second - ms)
-	g.want(g.connect(g.primary), "set "+keys[0]+" old", "OK")
-	g.want(g.connect(other), fmt.Sprint("set ", keys[1], " v pxat ", deadline.UnixMilli()), "OK")
-	do := g.lease(g.secondary, "get "+keys[0])
-	for ; time.Until(deadline) > 100*ms; time.Sleep(10 * ms) {
-		do("get " + keys[0])
-	}
-	time.AfterFunc(200*ms, g.Network.Cut(g.primary.IP, g.secondary.IP))
+	return name
+}
+
+func (r expiryRace) beginScript() (foundAlive func() string) {
 	const script = `eval "redis.call('set',KEYS[1],'new') return redis.call('exists',KEYS[2])" 2 `
-	foundAlive := g.begin(g.primary, script+keys[0]+" "+keys[1])
-	time.Sleep(time.Until(deadline) + 10*ms)
-	g.want(g.connect(other), "exists "+keys[1], "0")
-	afterExpiry := do("get " + keys[0])
+	return r.begin(r.primary, script+r.written+" "+r.expiring)
+}
+
+// check observes the expiry, and then reads the written key at the secondary.
+func (r expiryRace) check(foundAlive func() string) error {
+	time.Sleep(time.Until(r.deadline) + 10*ms)
+	r.want(r.connect(r.other), "exists "+r.expiring, "0")
+	afterExpiry := r.connect(r.secondary)("get " + r.written)
 	if foundAlive() == "1" {
 		return expectReply("the read after the expiry", afterExpiry, "new")
 	}
 	return expectReply("the script's reply", foundAlive(), "0")
+}
+
+// decideNearDeadline keeps the decision from a secondary that has a read lease.
+func (g *group) decideNearDeadline() error {
+	r := g.newExpiryRace()
+	do := g.lease(g.secondary, "get "+r.written)
+	for ; time.Until(r.deadline) > 100*ms; time.Sleep(10 * ms) {
+		do("get " + r.written)
+	}
+	time.AfterFunc(200*ms, g.Network.Cut(g.primary.IP, g.secondary.IP))
+	return r.check(r.beginScript())
+}
+
+// delayDecision has a secondary ask for a read lease while the decision waits behind a slow write.
+func (g *group) delayDecision() error {
+	r := g.newExpiryRace()
+	defer g.Network.Slow(g.primary.IP, r.other.IP, 50*ms)()
+	time.Sleep(time.Until(r.deadline) - 600*ms)
+	foundAlive := r.beginScript()
+	time.Sleep(270 * ms) // the other partition has logged its intent
+	time.AfterFunc(100*ms, g.primary.Disk.Slow(800*ms))
+	defer g.begin(g.primary, "incr "+keyOf("slow", 0))()
+	time.Sleep(150 * ms)
+	defer g.begin(g.secondary, "get "+keyOf("unwritten", 0))()
+	return r.check(foundAlive)
+}
+
+// stepClockDuringQueuedScripts lets a key expire by a step of the clocks, while scripts that were
+// admitted earlier wait to read it. The secondary misses the revocation of its lease.
+func (g *group) stepClockDuringQueuedScripts() (err error) {
+	atPrimary := g.connect(g.primary)
+	g.want(atPrimary, "set k v ex 600", "OK")
+	atSecondary := g.lease(g.secondary, "exists k")
+	defer g.primary.Disk.Slow(15 * ms)()
+	defer g.Network.Slow(g.primary.IP, g.secondary.IP, 40*ms)() // no new lease precedes the cut
+	g.stepClocks()
+	var replies []func() string
+	for end := time.Now().Add(time.Minute); atPrimary("time") < fmt.Sprint(end.Unix()+1); time.Sleep(ms) {
+		if time.Now().After(end) {
+			g.t.Fatal("the cluster time does not follow the clocks")
+		}
+		for ; len(replies) >= 4; replies = replies[1:] {
+			replies[0]()
+		}
+		replies = append(replies, g.begin(g.primary, `eval "return redis.call('exists',KEYS[1])" 1 k`))
+		defer g.begin(g.secondary, "exists k")() // keeps the lease
+	}
+	time.AfterFunc(500*ms, g.Network.Cut(g.primary.IP, g.secondary.IP))
+	for _, reply := range replies {
+		if reply() == "0" {
+			err = errors.Join(err, expectReply("the read after the expiry", atSecondary("exists k"), "0"))
+		}
+	}
+	return err
 }
 
 // readDecidedTransaction begins to read at a secondary while an acknowledged transaction is still
@@ -321,21 +396,19 @@ func TestNoSecondaryShowsAKeyThatAClockStepHasExpired(t *testing.T) {
 	// The keys belong to both partitions, so MGET is a transaction.
 	for _, read := range []string{"get a", "mget a b c d"} {
 		t.Run(read, func(t *testing.T) {
-			shift := filepath.Join(t.TempDir(), "shift")
-			t.Setenv(clustertime.EnvShift, shift)
-			inGroup(t, simcluster.Options{}, twoSpreadPartitions, func(g *group) { g.readAfterClockStep(shift, read) })
+			inGroup(t, simcluster.Options{}, twoSpreadPartitions, func(g *group) { g.readAfterClockStep(read) })
 		})
 	}
 }
 
-func (g *group) readAfterClockStep(shiftFile, read string) {
+func (g *group) readAfterClockStep(read string) {
 	other := g.otherPrimary()
 	atPrimary, atSecondary, keys := g.connect(g.primary), g.connect(g.secondary), strings.Fields(read)[1:]
 	for _, key := range keys {
 		g.want(atPrimary, "set "+key+" v ex 600", "OK")
 		g.lease(g.secondary, "exists "+key)
 	}
-	testenv.Must(g.t, os.WriteFile(shiftFile, []byte("1h"), 0o600))
+	g.stepClocks()
 	end := time.Now().Add(5 * time.Minute)
 	for _, do := range []func(string) string{atPrimary, g.connect(other)} {
 		for do("time") < fmt.Sprint(end.Unix()) {

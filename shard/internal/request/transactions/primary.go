@@ -92,9 +92,6 @@ type Replica interface {
 	HoldsWrites() bool
 	// LacksMembers reports whether its group is too small for the writes of clients.
 	LacksMembers() bool
-	// WaitsForClock reports whether it must show no expiry, because its clock has stepped beyond
-	// the terms of a secondary's read lease.
-	WaitsForClock() bool
 	// EndsReadLeasesBy is that of txn.Host.
 	EndsReadLeasesBy(at int64) bool
 	// WriteRefusal returns the reason for which it takes no new write, or proto.ErrOK. A full

@@ -62,8 +62,6 @@ func (s *step) submit() {
 	if h.isOutdated() {
 		code = proto.ErrInvalidState
 		h.shard.schedule(func() { h.Refresh() })
-	} else if s.Kind == txn.Read && h.replica.WaitsForClock() {
-		code = proto.ErrInvalidState // the transaction is retried
 	} else if s.Kind == txn.Prepare || s.Kind == txn.Decide && len(s.Payload)+len(s.Records) > 0 {
 		code = h.replica.WriteRefusal(s.onlyRemoves())
 		s.Err = code
