@@ -138,6 +138,20 @@ func (c *probationChecker) faultEnds() {
 	}
 }
 
+// awaitEndOfProbations runs a healed cluster until no server or link is on probation, and it rests.
+func (s *Sim) awaitEndOfProbations() {
+	began := s.q.now
+	for len(s.listed(problem.ServerOnProbation))+len(s.listed(problem.LinkDegraded)) > 0 && s.failure == nil {
+		s.runFor(5 * second)
+		if s.q.now-began > int64(probation.LongestTerm)+60*second {
+			s.fail("probation", -1, "a probation outlasts the longest term")
+		}
+	}
+	if s.q.now > began {
+		s.awaitCalm()
+	}
+}
+
 // awaitReadmission demands that a probation outlasts the fault by its term, which doubles with a
 // relapse, and then ends.
 func (c *probationChecker) awaitReadmission() {

@@ -217,8 +217,9 @@ func (s *Sim) corruptMembers() {
 // A majority must have it rebuilt; without one nothing may change.
 func (s *Sim) divergeMember() {
 	s.awaitCalm()
-	s.o.On[FaultCorrupt] = true
 	s.stopClients()
+	s.awaitEndOfProbations() // a member that is replaced meanwhile could be copied from the changed one
+	s.o.On[FaultCorrupt] = true
 	part := s.rng.IntN(len(s.table().Partitions))
 	list := s.running(part)
 	if s.failure != nil || len(list) == 0 {

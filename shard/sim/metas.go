@@ -101,7 +101,7 @@ func metaOptions(id, life int, o Options) core.Options {
 	opt := core.Options{
 		Self: metaAddress(id), Origin: uint64(id)<<32 | uint64(life), ClusterName: clusterName, Level: proto.LevelSteady,
 		MinLiveNodes: 1, LivePercentage: o.LivePercentage, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: holdSeconds, Grace: time.Duration(metaGrace),
-		Entropy: fmt.Append(nil, o.Seed, id, life), DeletionDelay: time.Duration(deletionDelay),
+		Entropy: fmt.Append(nil, o.Seed, id, life), DeletionDelay: time.Duration(deletionDelay), MinWriteReplicas: int32(o.MinWrite),
 	}
 	if o.Backups {
 		opt.Backups = backup.Options{Root: clusterName, Providers: map[string]backup.Provider{backupProvider: {}}}
