@@ -138,8 +138,10 @@ func (c *probationChecker) faultEnds() {
 	}
 }
 
-// awaitEndOfProbations runs a healed cluster until no server or link is on probation, and it rests.
-func (s *Sim) awaitEndOfProbations() {
+// awaitStableGroups runs a healed cluster until the storm can move no member any more. Late reports
+// of a bad link or a slow disk still begin probations.
+func (s *Sim) awaitStableGroups() {
+	s.runFor(reportsLinger)
 	began := s.q.now
 	for len(s.listed(problem.ServerOnProbation))+len(s.listed(problem.LinkDegraded)) > 0 && s.failure == nil {
 		s.runFor(5 * second)
@@ -147,9 +149,7 @@ func (s *Sim) awaitEndOfProbations() {
 			s.fail("probation", -1, "a probation outlasts the longest term")
 		}
 	}
-	if s.q.now > began {
-		s.awaitCalm()
-	}
+	s.awaitCalm()
 }
 
 // awaitReadmission demands that a probation outlasts the fault by its term, which doubles with a

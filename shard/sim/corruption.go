@@ -216,10 +216,9 @@ func (s *Sim) corruptMembers() {
 // divergeMember changes a record of one member of an idle partition, and has the members compared.
 // A majority must have it rebuilt; without one nothing may change.
 func (s *Sim) divergeMember() {
-	s.awaitCalm()
-	s.stopClients()
-	s.awaitEndOfProbations() // a member that is replaced meanwhile could be copied from the changed one
+	s.awaitStableGroups()
 	s.o.On[FaultCorrupt] = true
+	s.stopClients()
 	part := s.rng.IntN(len(s.table().Partitions))
 	list := s.running(part)
 	if s.failure != nil || len(list) == 0 {

@@ -172,6 +172,9 @@ func (s *Sim) restoreMetas(entries int) {
 // awaitReconciled demands that the registers describe the groups again, and that these take writes.
 func (s *Sim) awaitReconciled() {
 	s.runFor(5 * metaGrace)
+	if s.o.On[FaultDrain] {
+		s.returnAll(0) // the snapshot may precede a node's return into service
+	}
 	if why := s.settle(120 * second); why != "" {
 		s.fail("live", s.sick, "not at rest 120 s after the metas were rolled back: %s", why)
 	}

@@ -182,7 +182,7 @@ func (s *Sim) stallDisks() {
 // hangOneDisk freezes the disk of one node of a healthy cluster. Where the others suffice, all
 // partitions must take writes again soon, and the node must rejoin by itself afterwards.
 func (s *Sim) hangOneDisk() {
-	s.awaitCalm()
+	s.awaitStableGroups()
 	n := s.anyNode()
 	// The former identities of wiped nodes count as silent peers for a minute, which delays a withdrawal.
 	for waited := 0; n.watchdog.detector.Peers() >= len(s.nodes) && waited < 70; waited++ {
@@ -209,11 +209,7 @@ func (s *Sim) hangOneDisk() {
 // hangAllDisks freezes the storage that all nodes share, which also blocks one process for a while.
 // No node may withdraw, and none may be accused.
 func (s *Sim) hangAllDisks() {
-	// Late reports of a bad link or a slow disk can still move primaries.
-	if s.o.Zones > 0 || s.o.On[FaultLeaseChanges] || s.o.On[FaultSlowDisk] {
-		s.runFor(reportsLinger)
-	}
-	s.awaitCalm()
+	s.awaitStableGroups()
 	withdrawals := s.withdrawals
 	for _, n := range s.nodes {
 		n.freeze()
