@@ -116,14 +116,14 @@ func (p *partition) admitRead(req *proto.Request, delayed bool) throttleVerdict 
 	if v := p.checkHash(req); v != proto.ErrOK {
 		return throttleVerdict{Err: v}
 	}
-	if p.local != nil && p.local.waitsForClock() {
-		return throttleVerdict{After: leasePause}
-	}
 	if !p.mayRead(req.Backup) {
 		return throttleVerdict{Err: proto.ErrInvalidState}
 	}
 	if p.split != nil && p.split.holdsBack(req) {
 		return p.split.delay()
+	}
+	if p.local != nil && p.local.waitsForClock() {
+		return throttleVerdict{After: leasePause}
 	}
 	if p.throttles != nil {
 		return p.throttles.Read(p.shard.loop.Now(), p.shard.loop.WallMicros()/1e6, req, delayed).counted(&p.throttled.reads)

@@ -154,19 +154,23 @@ func (p *partition) mayWrite() bool { return p.available() && p.replica.Role() =
 
 // mayRead reports whether a client's read is taken: what it finds is judged again when it has
 // finished, see mayReadAt, so this need not read the clock.
-func (p *partition) mayRead(backup bool) bool { return p.mayReadAt(backup, p.shard.recent()) }
+func (p *partition) mayRead(backup bool) bool { return p.servesReadsAt(backup, p.shard.recent()) }
 
 // mayReadAt reports whether a client may be given what was found in this store before now, a fresh
 // reading of the clock: a lease may have ended since the turn began. A backup read, which the
 // client allowed to be old, is answered by a secondary too.
 func (p *partition) mayReadAt(backup bool, now int64) bool {
+	return p.servesReadsAt(backup, now) && (backup || p.local == nil || !p.local.breaksTerms())
+}
+
+func (p *partition) servesReadsAt(backup bool, now int64) bool {
 	if !p.available() {
 		return false
 	}
 	if backup && (p.replica.Role() == consensus.Primary || p.replica.Role() == consensus.Secondary) {
 		return true
 	}
-	return p.committed.Readable() && p.replica.MayRead(now) && (p.local == nil || !p.local.breaksTerms())
+	return p.committed.Readable() && p.replica.MayRead(now)
 }
 
 // permission is what mayRead says of both kinds of reads, asked once for all reads that finished
@@ -174,7 +178,10 @@ func (p *partition) mayReadAt(backup bool, now int64) bool {
 type permission struct{ strict, backup bool }
 
 func (p *partition) mayAnswer(now int64) permission {
-	strict := p.mayReadAt(false, now)
+	strict := p.servesReadsAt(false, now)
+	if p.local != nil && p.local.breaksTerms() { // mayReadAt would cost each get another call
+		strict = false
+	}
 	return permission{strict: strict, backup: strict || p.mayReadAt(true, now)}
 }
 
