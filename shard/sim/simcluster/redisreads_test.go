@@ -18,10 +18,24 @@ import (
 	"pegasus/shard"
 )
 
-// On slowLinks, the time of a command shows whether its server has asked another.
 const roundTrip = 10 * time.Millisecond
 
-var slowLinks = simnet.Options{Latency: roundTrip / 2, Turn: 20 * time.Microsecond, Window: 1 << 20}
+var (
+	slowLinks = simnet.Options{Latency: roundTrip / 2, Turn: 20 * time.Microsecond, Window: 1 << 20}
+	fastLinks = simnet.Options{Latency: 100 * time.Microsecond, Turn: 20 * time.Microsecond, Window: 1 << 20}
+)
+
+// separateServers puts roundTrip between the replica servers, so that the time of a command shows
+// whether its server has asked another. Unlike the latency of links, that delay does not vary.
+func separateServers(c *Cluster) {
+	for _, from := range c.Replicas {
+		for _, to := range c.Replicas {
+			if from != to {
+				c.Network.Slow(from.IP, to.IP, roundTrip/2)
+			}
+		}
+	}
+}
 
 func createRedisTable(t *testing.T, c *Cluster, partitions int32, envs map[string]string) []proto.PartitionConfiguration {
 	_, err := c.Client.CreateTable(t.Context(), clientlib.TableSpec{Name: "temp", Partitions: partitions, Replicas: 3, Envs: envs})
@@ -59,18 +73,19 @@ func timePipeline(t *testing.T, conn *RedisConn, pipeline string) (last resp.Rep
 }
 
 func TestRedisPortReadsEveryTypeFromItsOwnSecondary(t *testing.T) {
-	Test(t, Options{Links: slowLinks, Replica: func(o *shard.Options) { o.Shards = 2 }}, func(t *testing.T, c *Cluster) {
+	Test(t, Options{Links: fastLinks, Replica: func(o *shard.Options) { o.Shards = 2 }}, func(t *testing.T, c *Cluster) {
+		separateServers(c)
 		members := createRedisTable(t, c, 1, nil)[0]
 		primary, secondary := dialRedisAt(t, c, members.PrimaryAddress()), dialRedisAt(t, c, members.SecondaryAddresses()[0])
 		timePipeline(t, secondary, "set s text;set t 1 ex 1000;hset {h} a 1 b 2;rpush {h}l x y;sadd set m;zadd z 1 m 2 n;"+
 			"xadd x 1-1 f v;pfadd p a b;setbit b 99999 1;geoadd g 13 38 place")
-		if _, took := timePipeline(t, secondary, "get s"); took < 3*roundTrip/2 {
+		if _, took := timePipeline(t, secondary, "get s"); took < roundTrip {
 			t.Fatalf("a forwarded read took only %v", took)
 		}
 
 		testenv.Must(t, c.Client.UpdateAppEnvs(t.Context(), "temp", map[string]string{proto.EnvLocalReads: "true"}))
 		testenv.Must(t, Await(5*time.Second, func(context.Context) error {
-			if _, took := timePipeline(t, secondary, "get s"); took >= 3*roundTrip/2 {
+			if _, took := timePipeline(t, secondary, "get s"); took >= roundTrip {
 				return fmt.Errorf("a read takes %v", took)
 			}
 			return nil
@@ -82,7 +97,7 @@ func TestRedisPortReadsEveryTypeFromItsOwnSecondary(t *testing.T) {
 			"multi;hlen {h};llen {h}l;exec",
 		} {
 			want, _ := timePipeline(t, primary, read)
-			if got, took := timePipeline(t, secondary, read); !reflect.DeepEqual(got, want) || took >= 3*roundTrip/2 {
+			if got, took := timePipeline(t, secondary, read); !reflect.DeepEqual(got, want) || took >= roundTrip {
 				t.Errorf("%s: %v after %v, want %v without forwarding", read, got, took, want)
 			}
 		}
@@ -100,7 +115,8 @@ func TestRedisPortLeavesAPausedSecondaryOfItsZone(t *testing.T) {
 		host := netip.MustParseAddrPort(o.Listen).Addr().As4()[3]
 		o.Zone = []string{"a", "a", "b", "c"}[host-1]
 	}
-	Test(t, Options{ReplicaCount: 4, Links: slowLinks, Replica: zones}, func(t *testing.T, c *Cluster) {
+	Test(t, Options{ReplicaCount: 4, Links: fastLinks, Replica: zones}, func(t *testing.T, c *Cluster) {
+		separateServers(c)
 		partitions := createRedisTable(t, c, 8, map[string]string{proto.EnvLocalReads: "true"})
 		own, neighbour, read := c.Replicas[0], c.Replicas[1], ""
 		for i := 0; read == "" && i < 100; i++ {
@@ -120,7 +136,7 @@ func TestRedisPortLeavesAPausedSecondaryOfItsZone(t *testing.T) {
 			t.Errorf("the read at the paused secondary: %q after %v", got.Text, took)
 		}
 		for range 20 {
-			if got, took := timePipeline(t, conn, read); string(got.Text) != "1" || took > 3*roundTrip {
+			if got, took := timePipeline(t, conn, read); string(got.Text) != "1" || took > 2*roundTrip {
 				t.Fatalf("a later read: %q after %v", got.Text, took)
 			}
 		}
