@@ -298,12 +298,12 @@ func (n *node) whenDurable(done func(reason string)) {
 	}
 }
 
-// wrote notifies the waiters of the write that has ended.
+// wrote notifies the waiters of the write that has ended, and all others if it has failed.
 func (n *node) wrote(reason string) {
 	waiting := n.waiting
 	n.waiting = nil
 	for _, w := range waiting {
-		if w.write > n.writes {
+		if w.write > n.writes && reason == "" {
 			n.waiting = append(n.waiting, w)
 		} else {
 			w.done(reason)

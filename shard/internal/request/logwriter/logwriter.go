@@ -40,6 +40,8 @@ type Writer struct {
 
 	// Callbacks that wait for durability: of the write in flight, and of the next write.
 	waiting, later []func(error)
+	// finished has the callbacks for Notify, before or during which the next write may start.
+	finished []func(error)
 
 	began atomic.Int64 // see Began
 }
@@ -133,18 +135,20 @@ func (w *Writer) Finish() (r Result) {
 		w.noSpace = true
 		return r
 	}
-	w.write = nil
+	w.write, w.finished, w.waiting = nil, w.waiting, nil
+	if r.Err != nil { // the log has dropped the later records of the same partitions too
+		w.finished, w.later = append(w.finished, w.later...), nil
+	}
 	w.noteUsual()
 	return r
 }
 
 // Notify passes the outcome of the finished write to the callbacks that waited for it.
 func (w *Writer) Notify(err error) {
-	for _, fn := range w.waiting {
+	for _, fn := range w.finished {
 		fn(err)
 	}
-	clear(w.waiting)
-	w.waiting = w.waiting[:0]
+	w.finished = nil
 }
 
 // noteUsual moves usual by a sixteenth towards the write's duration, regardless of the distance, so

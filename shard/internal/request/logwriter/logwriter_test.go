@@ -168,6 +168,37 @@ func TestWhenDurable(t *testing.T) {
 	want("idle appended written behind")
 }
 
+// A failed write also drops the later records of its partitions.
+func TestFailedWriteFailsTheCallbacksOfLaterRecords(t *testing.T) {
+	d := newDriven(t)
+	d.fsys.Inject(disk.Fault{Op: disk.OpWrite, Glob: "*.log", Times: 1, Err: syscall.EIO})
+	d.append(1)
+	d.Start()
+	d.append(1)
+	var got error
+	d.WhenDurable(func(err error) { got = err })
+	d.end(0)
+	if !errors.Is(got, syscall.EIO) {
+		t.Errorf("the callback got %v", got)
+	}
+}
+
+func TestCallbackMayWaitForTheNextWrite(t *testing.T) {
+	d := newDriven(t)
+	calls := 0
+	d.append(1)
+	d.WhenDurable(func(error) {
+		d.append(1)
+		d.WhenDurable(func(error) { calls++ })
+	})
+	for want := range 2 {
+		d.end(0)
+		if calls != want {
+			t.Errorf("%d calls after %d writes", calls, want+1)
+		}
+	}
+}
+
 // A write that meets a full disk waits, with its callbacks, and is retried first.
 func TestNoSpace(t *testing.T) {
 	d := newDriven(t)
