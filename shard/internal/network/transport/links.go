@@ -231,7 +231,9 @@ func (ls *Links) Send(to proto.NodeID, m *proto.ReplMessage) {
 		l.out = append(l.out, proto.ReplVersion)
 	}
 	l.out = proto.AppendReplMessage(l.out, m)
-	if len(l.out) > ls.MaxFrame/2 {
+	// A learner acknowledges only whole frames. On a slow link, one frame with its whole backlog
+	// would delay the beacons, and be lost each time when the connection is dialled again.
+	if len(l.out) > ls.MaxFrame/2 || m.Type == proto.ReplLearnData && len(l.out) > pieceBytes {
 		l.flush()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -200,6 +201,35 @@ func TestOneFramePerTurn(t *testing.T) {
 				t.Fatalf("frame %d has %q, want %s", turn, frame, want)
 			}
 		}
+	}
+}
+
+func TestLearnerGetsItsBacklogInSeveralFrames(t *testing.T) {
+	a, b := newServer(t, 1), newServer(t, 2)
+	a.knows(b)
+	testenv.Eventually(t, "the link is up", func() bool { return a.reached.Load() > 0 })
+	const frames, perFrame = 3, 4
+	a.do(func() {
+		for d := range proto.Decree(frames * perFrame) {
+			a.links.Send(b.id, &proto.ReplMessage{
+				Type: proto.ReplLearnData, GPID: proto.GPID{App: 1}, Decree: d, Batch: make([]byte, pieceBytes/perFrame),
+			})
+		}
+		a.links.Flush()
+	})
+	var sizes []int
+	testenv.Eventually(t, "everything has arrived", func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		sizes = nil
+		messages := 0
+		for _, frame := range b.frames {
+			sizes, messages = append(sizes, len(frame)), messages+len(frame)
+		}
+		return messages == frames*perFrame
+	})
+	if want := slices.Repeat([]int{perFrame}, frames); !slices.Equal(sizes, want) {
+		t.Errorf("the frames have %v messages, want %v", sizes, want)
 	}
 }
 
