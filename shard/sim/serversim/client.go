@@ -260,7 +260,7 @@ func (c *client) judge(r resp.Reply, words []string, table int, began time.Durat
 	case code == "MOVED" && t.mayHave(began, now, proto.LayoutSlots):
 		c.address = strings.Fields(text)[2]
 		return refused
-	case (code == "CROSSSLOT" || code == "EXECABORT") && !t.joinsTags(began, now),
+	case (code == "CROSSSLOT" || code == "EXECABORT") && !t.joinsTags(c.oldestRoutes(began), now),
 		code == "NOPERM" && c.user == reader && table == changingTable:
 		return refused
 	}

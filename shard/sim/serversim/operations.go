@@ -97,6 +97,20 @@ func (o *operator) merge() {
 // routeAge is how long a port may go by a former layout before it refuses a command by it.
 const routeAge = 2 * time.Second
 
+// routeWait is how long a port waits for newer routes before it goes by the ones that it has.
+const routeWait = time.Second
+
+// oldestRoutes returns the time from which a port's routes may date when it refuses a request. The
+// manual bounds their age only while the meta servers answer.
+func (w *world) oldestRoutes(began time.Duration) time.Duration {
+	for _, d := range w.disturbances {
+		if d.effects&outage != 0 && d.from+routeWait <= w.now() && began <= d.to {
+			began = min(began, d.from)
+		}
+	}
+	return began
+}
+
 func (o *operator) setLayout() {
 	if o.index == nativeTable {
 		o.index, o.table = changingTable, o.tables[changingTable]
