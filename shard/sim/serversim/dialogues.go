@@ -30,8 +30,11 @@ func startDialogues(w *world) {
 		c := w.newClient("talker", r, writer)
 		c.timeout = pick(r, 0, 500*time.Millisecond)
 		for w.goesOn(r.between(0, 2*w.think), draining) {
-			c.talk(r.IntN(sharedTables), pick(r, all...))
-			c.hangUp()
+			table, dialogue := r.IntN(sharedTables), pick(r, all...)
+			if !w.countsLocalReads || !strings.Contains(dialogue, "bcast") {
+				c.talk(table, dialogue)
+				c.hangUp()
+			}
 		}
 	})
 }

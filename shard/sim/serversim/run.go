@@ -62,7 +62,7 @@ type world struct {
 	streams  uint64
 	phase    phase
 	calmFrom time.Duration // 0 until then
-	// countsLocalReads suspends the use of short leases, whose transactions end the read leases.
+	// countsLocalReads suspends short leases and dialogues with broadcasts, which end read leases.
 	countsLocalReads bool
 	ticks            int // of the logical clock that orders calls and replies
 	numbers          int
