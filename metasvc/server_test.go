@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	const pool = "github.com/panjf2000/ants/v2."
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction(pool+"(*poolCommon).purgeStaleWorkers"),
 		goleak.IgnoreAnyFunction(pool+"(*poolCommon).ticktock"), goleak.IgnoreAnyFunction(pool+"(*goWorker).run.func1"),
-		goleak.IgnoreAnyFunction("pegasus/metasvc/internal/journal.(*Journal).await.func1"))
+		goleak.IgnoreAnyFunction("pegasus/metasvc/internal/journal.awaitUntil.func1"))
 }
 
 // group is a meta group in this process.

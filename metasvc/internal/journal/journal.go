@@ -393,7 +393,10 @@ func (j *Journal) submit() {
 func (j *Journal) Close() error {
 	j.closeOnce.Do(func() {
 		if len(j.Members()) > 1 && j.look().Leading {
-			if err := j.raft.LeadershipTransfer().Error(); err != nil {
+			// A leader that has just removed itself shuts down, and never answers.
+			limit, cancel := context.WithTimeout(context.Background(), 4*j.election)
+			defer cancel()
+			if err := awaitUntil(j.raft.LeadershipTransfer(), limit.Done()); err != nil {
 				j.log.Info("leadership transfer on shutdown failed", zap.Error(err))
 			}
 		}

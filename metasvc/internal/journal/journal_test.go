@@ -101,7 +101,7 @@ func (t *tape) ready() (Status, bool) {
 
 func TestMain(m *testing.M) {
 	// What waited for a Raft that was shut down ends with the process, see await.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("pegasus/metasvc/internal/journal.(*Journal).await.func1"))
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("pegasus/metasvc/internal/journal.awaitUntil.func1"))
 }
 
 type member struct {

@@ -65,13 +65,15 @@ func (j *Journal) watch() {
 // await waits for something that goes through the log, or until this member stops: what Raft has
 // not applied when it shuts down is never answered (v1.7.3), and whoever waited for that would keep
 // Close from ending.
-func (j *Journal) await(f raft.Future) error {
+func (j *Journal) await(f raft.Future) error { return awaitUntil(f, j.stop) }
+
+func awaitUntil(f raft.Future, end <-chan struct{}) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
 	select {
 	case err := <-done:
 		return err
-	case <-j.stop:
+	case <-end:
 		return raft.ErrRaftShutdown
 	}
 }
