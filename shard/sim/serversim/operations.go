@@ -103,12 +103,13 @@ const routeWait = time.Second
 // oldestRoutes returns the time from which a port's routes may date when it refuses a request. The
 // manual bounds their age only while the meta servers answer.
 func (w *world) oldestRoutes(began time.Duration) time.Duration {
+	oldest := began
 	for _, d := range w.disturbances {
-		if d.effects&outage != 0 && d.from+routeWait <= w.now() && began <= d.to {
-			began = min(began, d.from)
+		if d.effects&outage != 0 && began <= d.to && began+routeWait <= w.now() {
+			oldest = min(oldest, d.from)
 		}
 	}
-	return began
+	return oldest
 }
 
 func (o *operator) setLayout() {
