@@ -2,20 +2,47 @@ package shard
 
 import (
 	"errors"
+	"time"
 
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
+	"pegasus/netcore/loop/timer"
 	"pegasus/shard/internal/request/logwriter"
 )
 
 func (sh *Shard) newLogWriter(name string) *logwriter.Writer {
 	m := &logWritten{}
+	sh.logPause.end = sh.resumeLog
 	return logwriter.New(logwriter.Config{
-		Name: name, Clock: sh.node.leases.now, Done: func() { sh.deliverLater(m) }, Simulated: sh.opts.simulated(),
+		Name: name, Clock: sh.node.leases.now, Recent: sh.recent, Done: func() { sh.deliverLater(m) }, Simulated: sh.opts.simulated(),
 	})
+}
+
+// logPause is the timer that ends a pause of the log, unless a turn comes first.
+type logPause struct {
+	timer timer.ID
+	end   func() // resumeLog, bound once
+}
+
+// startLog writes the turn's records, unless the log pauses. A drain waits only for a write.
+func (sh *Shard) startLog() {
+	if sh.draining || sh.opts.Plain.Has(PlainLog) {
+		sh.log.Start()
+	} else if until, begun := sh.log.Pause(); begun {
+		sh.logPause.timer = sh.loop.AfterExactly(time.Duration(until-sh.turnStart()), sh.logPause.end)
+	} else if !sh.log.Paused() {
+		sh.log.Start()
+	}
+}
+
+// resumeLog lets the held mutations join the write at the end of this turn.
+func (sh *Shard) resumeLog() {
+	sh.loop.Cancel(sh.logPause.timer)
+	sh.log.Resume()
+	sh.unhold()
 }
 
 // unhold puts the mutations that are held on their way with this turn.

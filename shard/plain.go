@@ -13,7 +13,7 @@ type Plain uint16
 const (
 	PlainWait     Plain = 1 << iota // the loop waits in the event library
 	PlainPolicy                     // loops run under the scheduling policy of every other thread
-	PlainLog                        // no effect; its name is still accepted
+	PlainLog                        // the log does not pause between writes
 	PlainHold                       // a mutation is proposed in the turn that began it
 	PlainApply                      // committed mutations are applied at once, and answered after that
 	PlainTicks                      // replicas with nothing under way are ticked like all others

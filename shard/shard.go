@@ -44,6 +44,7 @@ type Shard struct {
 
 	applying    apply.Shard       // what is committed, into the stores
 	log         *logwriter.Writer // of all partitions
+	logPause    logPause
 	peers       *transport.Links
 	learning    catchup.Env         // what replicas serve learners with
 	relays      *relay.Relays       // requests that others answer for this node
@@ -120,13 +121,16 @@ func (sh *Shard) Turn() {
 	if !sh.started {
 		return
 	}
+	if sh.log.PauseOver() {
+		sh.resumeLog()
+	}
 	sh.processTouched()
 	for len(sh.redis) > 0 || sh.transactions.Pending() {
 		sh.transactions.Resume()
 		sh.resumeRedis()
 		sh.processTouched()
 	}
-	sh.log.Start()
+	sh.startLog()
 	sh.lag.Mark(lag.Output, 0)
 	sh.peers.Flush()
 	sh.sendBatches()

@@ -111,6 +111,7 @@ func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logD
 	s.do(func() { s.sh.started = true; s.sh.alignClock() })
 	s.sh.log.Submit = func(job func()) error { s.write = job; return nil }
 	s.sh.log.Done = func() {}
+	s.sh.log.Recent = neverPause
 	t.Cleanup(func() {
 		// As in Node.release, the loop ends first: its timers may still start reads.
 		if err := l.Stop(fixture.Within(t)); err != nil {
@@ -384,3 +385,6 @@ func (s *coldStore) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 func always([]byte) bool { return true }
 
 func seqName(i int) string { return strconv.Itoa(i) }
+
+// neverPause is a clock for the log writer by which hand-overs take no time.
+func neverPause() int64 { return 1 }

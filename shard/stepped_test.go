@@ -103,6 +103,7 @@ func (s *stepped) pause() {
 			p.stepper.Resume()
 		})
 		sh.log.Submit = func(write func()) error { write(); return nil }
+		sh.log.Recent = neverPause
 		sh.log.Done = func() { p.results <- &logWritten{} }
 		sh.reads.Inline = true
 		sh.reads.Back = func(r *readlane.Read) { p.results <- (*laneRead)(r) }

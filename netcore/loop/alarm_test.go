@@ -63,3 +63,24 @@ func TestAlarm(t *testing.T) {
 		t.Errorf("no session has output: alarm in %d ns, lagging %v", c.alarmAt-c.now, c.lagging)
 	}
 }
+
+// An exact timer is neither rounded nor left to the late alarm. Later timers are, as before.
+func TestAfterExactly(t *testing.T) {
+	c := &core{base: time.Now()}
+	c.pollFD = 3
+	c.now = 1000e6
+	c.After(100*time.Microsecond, func() {})
+	exact := c.AfterExactly(300*time.Microsecond, func() {})
+	c.After(1500*time.Microsecond, func() {})
+	c.setAlarm(false)
+	defer func() { c.alarm.Stop() }()
+	next, _ := c.timers.Next()
+	if want := c.now + 300e3; c.alarmAt != want || c.wakeTime(next, next) != want {
+		t.Errorf("alarm at %d, wait until %d, want %d", c.alarmAt, c.wakeTime(next, next), want)
+	}
+	c.Cancel(exact)
+	c.timers.Advance(next)
+	if next, _ = c.timers.Next(); c.wakeTime(next, next) != c.now+2e6 {
+		t.Errorf("the last timer ends the wait at %d, want a whole millisecond", c.wakeTime(next, next))
+	}
+}

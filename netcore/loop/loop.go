@@ -284,6 +284,13 @@ func (c *core) After(d time.Duration, fn func()) timer.ID {
 	return c.timers.At(c.now+int64(max(d, 0)), fn)
 }
 
+// AfterExactly is After for a timer that requests wait for: it is neither rounded to a millisecond
+// nor put off while the library has the loop. That holds only for the latest such timer.
+func (c *core) AfterExactly(d time.Duration, fn func()) timer.ID {
+	c.exactAt = c.now + int64(max(d, 0))
+	return c.After(d, fn)
+}
+
 // AtMultiple calls fn at the next whole multiple of period on the loop's clock, or a little later, as part of a turn. What comes
 // back for ever goes by it: several of them then fire in the same turn, and an idle loop wakes once for all.
 func (c *core) AtMultiple(period time.Duration, fn func()) timer.ID {

@@ -271,7 +271,7 @@ func (c *core) setClock() {
 	if !ok {
 		return
 	}
-	at = wholeMilli(at)
+	at = c.wakeTime(at, at)
 	if c.clockAt != 0 && c.clockAt <= at {
 		return
 	}

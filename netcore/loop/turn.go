@@ -78,6 +78,7 @@ type core struct {
 	wall    clustertime.Time
 	pool    *bufpool.Pool
 	timers  timer.Heap
+	exactAt int64 // see AfterExactly
 	table   table
 	control *mailbox.Mailbox[func()]
 	runFn   func(*func())
@@ -424,7 +425,8 @@ func (c *core) setAlarm(queued bool) {
 		c.alarmAt = 0
 		c.lagging = c.lagging && c.anyUnsent()
 	}
-	at, ok := c.timers.Next()
+	next, ok := c.timers.Next()
+	at := next
 	switch {
 	case queued:
 		at = c.now
@@ -435,7 +437,7 @@ func (c *core) setAlarm(queued bool) {
 	case c.pollFD >= 0 && !c.watching:
 		at = max(at, c.now+int64(alarmRest))
 	}
-	at = wholeMilli(at)
+	at = c.wakeTime(next, at)
 	if c.alarmAt != 0 && c.alarmAt <= at {
 		return
 	}
@@ -456,6 +458,15 @@ func (c *core) setAlarm(queued bool) {
 func (c *core) anyUnsent() (any bool) {
 	c.table.each(func(s *Session) { any = any || s.t != nil && s.t.unsent() > 0 })
 	return any
+}
+
+// wakeTime returns when the loop wakes for its next timer, which may be put off until latest. The
+// timer of AfterExactly is not put off.
+func (c *core) wakeTime(next, latest int64) int64 {
+	if next != 0 && next <= c.exactAt {
+		return min(c.exactAt, wholeMilli(latest))
+	}
+	return wholeMilli(latest)
 }
 
 // wholeMilli rounds up: timers that are due within the same millisecond fire together.

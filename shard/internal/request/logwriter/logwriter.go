@@ -2,12 +2,15 @@
 //
 // One write runs at a time; records appended meanwhile go with the next (group commit). A lane
 // performs it while the loop keeps serving, and its completion reaches the loop as a message.
-// Package watchdog detects a write that hangs (Began).
+// Package watchdog detects a write that hangs (Began). While CPUs are scarce, the log pauses between
+// writes; see pace.go.
 //
 // Rejected: writes by the loop while it sees no reads. They save two wake-ups per write and member,
 // but a read, a ping or a beacon can arrive at any loop at any time, and would wait for the disk.
 // Also rejected: the lane's thread running the loop's next turn (18 % more CPU time with 16
-// callers, 12 % with 64), and io_uring; see package lane.
+// callers, 12 % with 64), and io_uring; see package lane. The lane's thread could send a
+// secondary's acknowledgement itself, but that saves only 2 % with one caller. A write with
+// RWF_DSYNC saves nothing on a disk without FUA, where the kernel still flushes separately.
 package logwriter
 
 import (
@@ -38,6 +41,10 @@ type Writer struct {
 	took    time.Duration // of the write
 	usual   int64         // about the median of the last writes' nanoseconds, see noteUsual
 
+	submitted int64 // when the write went to the lane
+	pace      pacer
+	paused    bool
+
 	// Callbacks that wait for durability: of the write in flight, and of the next write.
 	waiting, later []func(error)
 	// finished has the callbacks for Notify, before or during which the next write may start.
@@ -50,6 +57,8 @@ type Writer struct {
 type Config struct {
 	Name  string
 	Clock func() int64
+	// Recent returns the loop's latest reading of Clock.
+	Recent func() int64
 	// Done schedules Finish on the loop. It is called by the goroutine that performed the write.
 	Done func()
 	// Submit runs a write off the loop; nil: in a lane of its own.
@@ -73,11 +82,12 @@ func New(c Config) *Writer {
 func (w *Writer) Lane() *lane.Lane { return w.lane }
 
 // Start schedules a write of the appended records, unless a write is in flight. It is called at the
-// end of every turn, and when there is space again.
+// end of every turn outside a pause, and when there is space again.
 func (w *Writer) Start() {
 	if !w.next() {
 		return
 	}
+	w.submitted = w.Recent()
 	if err := w.Submit(w.run); err != nil {
 		invariant.Assertf(false, "%s: the lane refused its only job: %v", w.Name, err)
 	}
@@ -140,6 +150,7 @@ func (w *Writer) Finish() (r Result) {
 		w.finished, w.later = append(w.finished, w.later...), nil
 	}
 	w.noteUsual()
+	w.pace.observe(w.submitted, w.Recent()-w.submitted-int64(w.took), w.usual, r.Records)
 	return r
 }
 
@@ -182,8 +193,8 @@ func (w *Writer) WhenDurable(fn func(error)) {
 // batch more client writes. The log would not take them sooner, and more writes then share a
 // mutation, a prepare per member and a store write. The other members' logs could be ahead by at
 // most one write, so this applies only if writes are short and CPU is the bottleneck: it saves 7
-// and 9 % of CPU time at 16 and 64 callers, at the same latency.
-func (w *Writer) ShouldHold() bool { return w.write != nil && !w.noSpace && w.usual < maxHold }
+// and 9 % of CPU time at 16 and 64 callers, at the same latency. They also wait during a pause.
+func (w *Writer) ShouldHold() bool { return w.paused || w.Busy() && w.usual < maxHold }
 
 // Busy reports whether a write is in flight, and NoSpace whether one waits for space on the disk.
 func (w *Writer) Busy() bool    { return w.write != nil && !w.noSpace }

@@ -29,6 +29,7 @@ func newDriven(t *testing.T) *driven {
 	d := &driven{t: t, fsys: disk.NewMem(1), now: 1}
 	d.Writer = New(Config{
 		Name: "log", Clock: func() int64 { return d.now }, Done: func() { d.done = true },
+		Recent: func() int64 { return d.now },
 		Submit: func(job func()) error { d.lane = job; return nil },
 	})
 	var err error
