@@ -130,9 +130,10 @@ check: deps ## formatting, vet, staticcheck and ESLint of newer files, actionlin
 	@sh .ci/lint
 	go test -count=1 -run 'TestImportArrows|TestRulesCanFail|TestClientIsStandalone|TestTopLevel' ./conf
 
-docs: deps ## regenerate the reference pages and the import table of the manual
+docs: deps ## regenerate the reference pages, the import table of the manual and the README's chart
 	go test -count=1 -tags system ./conf/reference -update-docs
 	go test -count=1 -run 'TestImportTable|TestReferenceOf' ./conf ./clientlib/internal/shell -update-docs
+	go test -count=1 -run TestReadmeChart ./perf/chart -update-docs
 	go test -count=1 -run TestAlertsListAllOperations ./shard/internal/observability/meter -update-docs
 
 test-unit: deps ## the part of make test without clusters and planted bugs
@@ -267,11 +268,14 @@ bench_release = $(if $(PROGRAMS)$(filter $*,clients default rest),,yes)
 bench_bin     = bin$(if $(bench_release),/release)
 
 bench-transactions: export PATH := $(PATH):$(CURDIR)/.cache/bin
+# Debian's Redis may lack WAITAOF.
+bench-stores: export PATH := $(CURDIR)/.cache/conda/redis8-server/bin:$(PATH):$(CURDIR)/.cache/bin
 
 $(SCENARIOS:%=bench-%): bench-%:
 	@$(MAKE) --no-print-directory $(if $(bench_release),release,build $(if $(PROGRAMS),MAINS=./perf/pegasus-bench))
 	$(if $(filter $*,clients cold official peers),sh perf/official/build.sh $(bench_bin)/pegasus-official $(if $(filter peers,$*),$(APACHE)))
 	$(if $(filter $*,transactions),sh .ci/test-deps etcd)
+	$(if $(filter $*,stores),sh .ci/test-deps stores)
 	$(bench_bin)/pegasus-bench --scenario $* $(PROGRAMS:%=--bin %) $(if $(bench_release),--rocksdb $(ROCKSDB)) $(flags_$*) $(BENCH)
 
 perf-counts: deps ## the regression gate: fails when an operation takes over 1 % more instructions, calls or bytes than in BASE (default HEAD)

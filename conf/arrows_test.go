@@ -293,6 +293,7 @@ var arrows = map[string][]string{
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv", "netcore/testenv/childprocess"},
 
 	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/childprocess", "netcore/testenv/heldport"},
+	"perf/chart":    {},
 	"perf/counts":   {},
 	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/...", "netcore/testenv/childprocess"},
 }

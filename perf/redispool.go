@@ -18,7 +18,8 @@ type RedisPool struct {
 	Addresses []string // connections go to each in turn
 	Database  string   // the argument of SELECT
 	// Command is sent for operations of every kind. The hash key replaces RedisKey in its words,
-	// and the value replaces the word RedisValue.
+	// and the value replaces the word RedisValue. If it is nil, each record of an operation gets a
+	// GET or a SET.
 	Command []string
 	// Then lists further commands of each operation, which are sent in the same pipeline.
 	Then [][]string
@@ -75,6 +76,7 @@ type redisPoolSlot struct {
 	conn   net.Conn // nil until it is needed, and after a failure
 	in     *bufio.Reader
 	out    []byte
+	key    []byte
 	turn   int // the next argument of Compose
 }
 
@@ -128,7 +130,7 @@ func (s *redisPoolSlot) call(op *Op) (miss bool, err error) {
 }
 
 // appendCommands encodes the commands of an operation once, and returns their number.
-func (s *redisPoolSlot) appendCommands(op *Op) int {
+func (s *redisPoolSlot) appendCommands(op *Op) (n int) {
 	var commands [][]string
 	switch {
 	case s.ComposeFor != nil:
@@ -136,17 +138,27 @@ func (s *redisPoolSlot) appendCommands(op *Op) int {
 	case s.Compose != nil:
 		commands = s.Compose(s.turn)
 		s.turn++
+	case s.Command == nil:
+		s.appendRecords(op)
+		commands, n = s.Then, op.N
 	default:
 		s.appendCommand(s.Command, op)
-		for _, command := range s.Then {
-			s.appendCommand(command, op)
-		}
-		return 1 + len(s.Then)
+		commands, n = s.Then, 1
 	}
 	for _, command := range commands {
 		s.appendCommand(command, op)
 	}
-	return len(commands)
+	return n + len(commands)
+}
+
+func (s *redisPoolSlot) appendRecords(op *Op) {
+	for i := range op.N {
+		if s.key = op.flatKey(s.key[:0], i); op.Kind == Get || op.Kind == MultiGet {
+			s.out = resp.AppendCommand(s.out, []byte("GET"), s.key)
+		} else {
+			s.out = resp.AppendCommand(s.out, []byte("SET"), s.key, op.Value(i))
+		}
+	}
 }
 
 func (s *redisPoolSlot) appendCommand(command []string, op *Op) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -68,6 +69,7 @@ type KindReport struct {
 // Machine says where the load was made.
 type Machine struct {
 	CPUs   int    `json:"cpus"`
+	Model  string `json:"cpu_model,omitempty"`
 	Kernel string `json:"kernel"`
 	Go     string `json:"go"`
 }
@@ -115,6 +117,10 @@ func thisMachine() Machine {
 	m := Machine{CPUs: runtime.NumCPU(), Go: runtime.Version(), Kernel: "unknown"}
 	if raw, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
 		m.Kernel = strings.TrimSpace(string(raw))
+	}
+	info, _ := os.ReadFile("/proc/cpuinfo") // arm64 names no model either
+	if model := regexp.MustCompile(`(?m)^model name\s*: (.*)`).FindSubmatch(info); model != nil {
+		m.Model = string(model[1])
 	}
 	return m
 }

@@ -138,6 +138,7 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.BoolVar(&o.noShardPorts, "no-shard-ports", false, "with --loops: clients and peers use only the node port, as without node.shard_port_base")
 	f.Func("callers", "clients, official: numbers of callers, separated by commas", setList(&o.callers, perf.MaxDepth))
 	f.BoolVar(&o.withFloor, "floor", false, "official, redis: also measure three C programs that only carry, log, sync and acknowledge")
+	f.StringVar(&o.output, "record", "", "stores: JSON file for the results")
 	f.StringVar(&o.apache, "apache", "", "peers: folder with the pegasus_server of Apache Pegasus, which is measured too")
 	f.StringVar(&o.otherBin, "beside", "", "peers: folder with another build of the programs, which is measured too")
 

@@ -300,6 +300,17 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "stores", about: "GET and SET on the cluster of make onebox, beside Redis with WAITAOF, etcd, plain Redis and Kvrocks; the README's chart",
+		defaults: "conns=64 depth=16 duration=3s warmup=500ms record=bin/stores.json", takes: "record only",
+		ignores: "distribution shards",
+		stages:  storesStages, rounds: 5, interleave: true, strict: true,
+		columns: []column{
+			loadName("load"), contenderName("store"), median("keys/s", 0, perSec), ratio("times Pegasus", perSec),
+			median("servers us/key", 2, serverCPU), millis("p50 ms", p50), millis("p99 ms", p99),
+		},
+		conclude: recordStores,
+	},
+	{
 		name: "suite", about: "every workload, depth, rate and value size; report.html and report.json in SUITE",
 		flag: "suite", defaults: "suite=bin/suite duration=8s", takes: "block-cache",
 		stages: suiteStages, live: true, columns: suiteColumns(),

@@ -99,7 +99,7 @@ func (s *session) etcdGroup(name string, args ...string) contender {
 	return func() []*target {
 		group, err := perf.StartEtcdGroup(s.ctx, s.tempDir(), args...)
 		if errors.Is(err, exec.ErrNotFound) {
-			s.footnote("not measured: etcd is not on the PATH; make bench SCENARIO=transactions fetches it")
+			s.footnote("not measured: etcd is not on the PATH; make bench fetches it")
 			return nil
 		} else if err != nil {
 			s.fail(err)
