@@ -28,6 +28,8 @@ import (
 // Rejected: a short sleep before each wait (as good with 64 in flight, but half as much latency again with 16, when the processors have
 // nothing else to do meanwhile); sched_yield before the wait (the client has lost the processor by then); SCHED_BATCH for ever (one put
 // at a time beside two busy programs: median 8 ms and not 0.4); shorter or longer time slices (no difference).
+// Entering at 1,500 waits per second saves 17 to 29 % of the CPU when local clients saturate a slower
+// machine, but raises the p99 of gets at a moderate fixed rate by a quarter.
 
 const (
 	millisecond = int64(1_000_000)

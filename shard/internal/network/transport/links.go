@@ -27,7 +27,8 @@ type Loop interface {
 // Every shard dials the remote shards with which it shares partitions; with equal numbers of shards
 // that is one link per server. A link is unidirectional: answers arrive over the other side's link.
 // So a lost connection loses messages of one direction, which consensus retries, and two
-// connections never compete.
+// connections never compete. One connection for both directions would spare TCP's own
+// acknowledgements, but saved under 2 % of a put's CPU.
 //
 // The messages of one turn to one remote shard are sent in one frame, except large mutations; see
 // pieces.go.

@@ -10,7 +10,9 @@
 //
 // Rejected: retrying on the loop a moment later, since the kernel starts to fetch what a lookup
 // missed. It took as much CPU time as the lane (52 and 45 us per get with 16 and 64 in flight with
-// the lane, 59 and 54 with the retry), and a lone get waited for the timer.
+// the lane, 59 and 54 with the retry), and a lone get waited for the timer. Caching a row only
+// at its second read, or pinning whole indexes and filters, saved at most 6 % together on data of
+// ten times the cache.
 package lookup
 
 import (
