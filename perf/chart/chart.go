@@ -104,7 +104,7 @@ func (r *Run) SVG() string {
 		y += lineHeight
 	}
 	// The background keeps the text readable on a dark page.
-	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" font-family="sans-serif" font-size="12">
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" height="%[2]d" font-family="sans-serif" font-size="12">
 <rect width="100%%" height="100%%" fill="#fff"/>
 %[3]s</svg>
 `, width, y, &body)
