@@ -153,7 +153,8 @@ func (s *redisPoolSlot) appendCommands(op *Op) (n int) {
 
 func (s *redisPoolSlot) appendRecords(op *Op) {
 	for i := range op.N {
-		if s.key = op.flatKey(s.key[:0], i); op.Kind == Get || op.Kind == MultiGet {
+		s.key = op.flatKey(s.key[:0], i)
+		if op.Kind == Get || op.Kind == MultiGet {
 			s.out = resp.AppendCommand(s.out, []byte("GET"), s.key)
 		} else {
 			s.out = resp.AppendCommand(s.out, []byte("SET"), s.key, op.Value(i))

@@ -98,8 +98,8 @@ func storeLoad(s *session, t *target, c perf.Config, writes bool, keys int) perf
 		pool.Addresses, err = t.cluster.Redis()
 		s.check(err)
 	case t.name == waitingName && writes:
-		// A replica of Redis answers the request for its offsets before it syncs, and then only once a
-		// second. After WAIT, WAITAOF asks again, which spares Redis those pauses.
+		// A replica of Redis reports its offsets when asked, which may be before its sync, and
+		// otherwise once a second. After WAIT, WAITAOF asks again, which spares Redis those pauses.
 		pool.Then = [][]string{{"WAIT", "2", "0"}, {"WAITAOF", "1", "2", "0"}}
 	}
 	pool.Database, c.Driver = "0", pool

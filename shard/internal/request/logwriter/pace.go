@@ -7,10 +7,9 @@ import "time"
 // starts of its writes. With three servers and their client on two cores, that saves 15 % of the
 // servers' CPU at 16 callers and 22 % at 64, at the same or a lower p99.
 //
-// The interval is the least of these bounds, and of maxInterval:
-//   - The time that the hand-overs between the loop and the lane take. It is zero if both threads
-//     find a CPU at once.
-//   - The records that share a write, so that a few writers do not wait for more.
+// The interval is at most maxInterval, and at most a multiple of each of these:
+//   - The time that the hand-overs between the loop and the lane wait for a CPU.
+//   - The further records that share a write, so that a few writers do not wait for more.
 //   - The usual duration of a write. Without this bound, a log in memory lost a third of its
 //     throughput with 8 or 16 callers, who all waited for the end of the pause.
 const (

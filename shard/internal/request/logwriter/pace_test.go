@@ -77,7 +77,8 @@ func TestEndOfPause(t *testing.T) {
 			if _, again := d.Pause(); !begun || again || !d.ShouldHold() || d.PauseOver() {
 				t.Fatalf("begun %v, again %v, holds %v, over %v", begun, again, d.ShouldHold(), d.PauseOver())
 			}
-			if end(d, until); !d.PauseOver() {
+			end(d, until)
+			if !d.PauseOver() {
 				t.Fatal("the pause goes on")
 			}
 			d.Resume()
@@ -97,7 +98,8 @@ func TestWhenDurableDoesNotPause(t *testing.T) {
 	}
 	durable := false
 	d.WhenDurable(func(err error) { durable = err == nil })
-	if d.end(400 * us); !durable {
+	d.end(400 * us)
+	if !durable {
 		t.Error("the records are not durable")
 	}
 }
