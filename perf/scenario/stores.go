@@ -27,6 +27,9 @@ const (
 )
 
 func storesStages(s *session) []stage {
+	// A pipeline covers consecutive records, which must all exist.
+	pipeline := uint64(s.config.Depth)
+	s.config.Work.Records = (s.config.Work.Records + pipeline - 1) / pipeline * pipeline
 	rival := func(name string, start func(context.Context, string) (*perf.RedisServer, error)) contender {
 		return func() []*target {
 			t, err := s.redisServer(name, start)
