@@ -27,26 +27,28 @@ const idleWorkers = 200
 
 var idleHead = fmt.Sprintf("%% of a core for %d idle", idleWorkers)
 
+// rival is a Redis or Kvrocks. If it is optional, a missing program is only noted.
+func (s *session) rival(name string, start func(context.Context, string) (*perf.RedisServer, error), optional bool) contender {
+	return func() []*target {
+		t, err := s.redisServer(name, start)
+		switch missing := errors.Is(err, exec.ErrNotFound); {
+		case missing && optional:
+			s.footnote("not measured: " + err.Error())
+		case missing:
+			s.check(fmt.Errorf("%w; Debian's package redis-server brings both programs", err))
+		case s.check(err):
+			return []*target{t}
+		}
+		return nil
+	}
+}
+
 // redisStages runs redis-benchmark against servers that sync one copy, and against each layout.
 func redisStages(s *session) []stage {
-	rival := func(name string, start func(context.Context, string) (*perf.RedisServer, error), optional bool) contender {
-		return func() []*target {
-			t, err := s.redisServer(name, start)
-			switch missing := errors.Is(err, exec.ErrNotFound); {
-			case missing && optional:
-				s.footnote("not measured: " + err.Error())
-			case missing:
-				s.check(fmt.Errorf("%w; Debian's package redis-server brings both programs", err))
-			case s.check(err):
-				return []*target{t}
-			}
-			return nil
-		}
-	}
 	st := stage{contenders: []contender{
-		rival("Redis, appendfsync always", perf.StartSyncingRedis, false),
-		rival("the same with 2 replicas", perf.StartSyncingRedises, false),
-		rival("Kvrocks, synced", perf.StartSyncingKvrocks, true),
+		s.rival("Redis, appendfsync always", perf.StartSyncingRedis, false),
+		s.rival("the same with 2 replicas", perf.StartSyncingRedises, false),
+		s.rival("Kvrocks, synced", perf.StartSyncingKvrocks, true),
 		func() []*target { return redisLayouts(s) },
 	}}
 	if s.withFloor {

@@ -3,11 +3,9 @@ package scenario
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"math"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -30,26 +28,15 @@ func storesStages(s *session) []stage {
 	// A pipeline covers consecutive records, which must all exist.
 	pipeline := uint64(s.config.Depth)
 	s.config.Work.Records = (s.config.Work.Records + pipeline - 1) / pipeline * pipeline
-	rival := func(name string, start func(context.Context, string) (*perf.RedisServer, error)) contender {
-		return func() []*target {
-			t, err := s.redisServer(name, start)
-			if errors.Is(err, exec.ErrNotFound) {
-				s.footnote("not measured: " + err.Error())
-			} else if s.check(err) {
-				return []*target{t}
-			}
-			return nil
-		}
-	}
 	st := stage{
 		contenders: []contender{
 			s.cluster(oneboxName, func(c *onebox.Options) { c.Tables, c.SpreadDatabase, c.Debug = onebox.DefaultTables, true, false }),
-			rival(waitingName, perf.StartSyncingRedises),
+			s.rival(waitingName, perf.StartSyncingRedises, true),
 			s.etcdGroup(etcdName),
-			rival("Redis, in memory only", perf.StartRedis),
-			rival("Kvrocks, default settings", func(ctx context.Context, dir string) (*perf.RedisServer, error) {
+			s.rival("Redis, in memory only", perf.StartRedis, true),
+			s.rival("Kvrocks, default settings", func(ctx context.Context, dir string) (*perf.RedisServer, error) {
 				return perf.StartKvrocks(ctx, dir)
-			}),
+			}, true),
 		},
 		before: func(t *target) {
 			if t.cluster != nil {
