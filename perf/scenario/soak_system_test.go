@@ -65,6 +65,6 @@ func TestSoakPrintsEveryIntervalAndVerdict(t *testing.T) {
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
 	t.Log("\n" + stdout.String())
-	wantRows(t, stdout.String(), `\d+\.\d\d( +[-0-9.]+){15}`, soakIntervals)
+	wantRows(t, stdout.String(), `\d+\.\d\d( +[-0-9.]+){17}`, soakIntervals)
 	wantRows(t, stdout.String(), `.*  (met|MISSED|inconclusive)`, 8)
 }

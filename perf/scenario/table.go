@@ -280,6 +280,7 @@ var table = []*scenario{
 			loadName("minute"), opsPerSecond, millis("read p99 ms", readP99), extra("echo p99", 2), millis("read p99.9", readP999), millis("write p99", writeP99),
 			millis("write p99.9", writeP999), failed, median("misses", 0, misses), extra("stalls", 0), median("memory MB", 0, memory),
 			extra("disk MB", 0), extra("churn MB", 0), extra("job p50 ms", 2), extra("write amplification", 1), extra("replicas scrubbed", 0),
+			serversUS, median("storage %", 1, coldShare),
 		},
 	},
 	{
