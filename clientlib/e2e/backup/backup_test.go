@@ -23,7 +23,8 @@ import (
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
 	all := fixture.Scripts(t, "operate/backup.md")
-	w := fixture.StartDefault(t)
+	// Both clusters have the tables of `make onebox`.
+	w := fixture.Start(t, onebox.Options{Shards: 2, SpreadDatabase: true})
 	if out := w.Script(t, "a table", all["Restore a table"]); !strings.Contains(out, "Ada") {
 		t.Errorf("the record has not come back:\n%s", out)
 	}
@@ -35,10 +36,11 @@ func TestBackupPage(t *testing.T) {
 	if !ok {
 		t.Fatal("the page does not say when the cluster is gone")
 	}
+	w.Succeeds(t, "pegasus-shell -t db0 SET greeting hello", "OK")
 	w.Script(t, "the whole cluster", before)
 	w.Script(t, "a newer backup, of one table", "pegasus-shell -t temp set user2 name Grace\npegasus-shell backup temp local --wait")
 	provider := fmt.Sprintf("[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", filepath.Join(w.Cluster.Dir, "backups"))
-	anew := fixture.Start(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider})
+	anew := fixture.Start(t, onebox.Options{Shards: 1, SpreadDatabase: true, MetaExtra: provider, ReplicaExtra: provider})
 	// Without the first lines, which drop the conflicting tables, the restore starts nothing.
 	out, err := anew.Try(t, after[strings.LastIndex(strings.TrimSpace(after), "\n"):])
 	if err == nil || !strings.Contains(out, "table temp: an empty table has this name") {
@@ -46,6 +48,7 @@ func TestBackupPage(t *testing.T) {
 	}
 	anew.Script(t, "a new cluster", after)
 	anew.Succeeds(t, "pegasus-shell -t temp get user2 name", "Grace")
+	anew.Succeeds(t, "pegasus-shell -t db0 GET greeting", "hello")
 	if here, there := backupSizes(t, w, ""), backupSizes(t, anew, "local onebox"); len(here) < 4 || !maps.Equal(here, there) {
 		t.Errorf("the cluster that made the backups says %v, another one %v", here, there)
 	}
