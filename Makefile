@@ -52,7 +52,7 @@ SCENARIO_TABLE := perf/scenario/table.go
 SCENARIOS := $(shell sed -n 's/^[[:space:]]*name: "\([a-z0-9-]*\)", about: .*/\1/p' $(SCENARIO_TABLE))
 SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' SUBJECT='$(SUBJECT)' go run ./.ci/suite
 # The tiers that `make test` leaves out. Of those, full and race run tests of other tiers again.
-OTHER_TIERS := full system race interop console
+OTHER_TIERS := full planted system race interop console
 ANY_TIER    := quick $(filter-out full race,$(OTHER_TIERS))
 
 .DEFAULT_GOAL := help
@@ -136,14 +136,14 @@ docs: deps ## regenerate the reference pages, the import table of the manual and
 	go test -count=1 -run TestReadmeChart ./perf/chart -update-docs
 	go test -count=1 -run TestAlertsListAllOperations ./shard/internal/observability/meter -update-docs
 
-test-unit: deps ## the part of make test without clusters and planted bugs
+test-unit: deps ## the part of make test without clusters
 	@$(SUITE_RUN) unit
 
-test: deps ## the quick tier: in-process tests, simulators, planted bugs, released data, one real cluster. RUN=... finds a test of any tier
+test: deps ## the quick tier: in-process tests, simulators, released data, one real cluster. RUN=... finds a test of any tier
 	@$(SUITE_RUN) $(if $(value RUN),$(ANY_TIER),quick)
 
-test-system: deps ## the other tests on real clusters and servers, and the race detector; SUBJECT=backup selects a folder
-	@$(SUITE_RUN) full system race
+test-system: deps ## the other tests on real clusters and servers, planted bugs, and the race detector; SUBJECT=backup selects a folder
+	@$(SUITE_RUN) full planted system race
 
 test-all: deps ## test, test-system, interop and console-test
 	@$(SUITE_RUN) quick $(OTHER_TIERS)

@@ -49,7 +49,7 @@ func TestOnlyATimedOutWaitIsRepeated(t *testing.T) {
 	}
 }
 
-var everyTier = []string{"quick", "system", "interop", "console"}
+var everyTier = []string{"quick", "planted", "system", "interop", "console"}
 
 func planned(t *testing.T, all tests, tiers []string, run, subject string) (selected tests) {
 	t.Helper()
@@ -82,7 +82,7 @@ func TestEveryTestIsInOneTier(t *testing.T) {
 			t.Errorf("%+v is in %d tiers", test, 1-n)
 		}
 	}
-	for name, tier := range map[string]string{"TestTour": "quick", "TestEveryChecker": "quick", "TestBackupPage": "system", "TestHDFS": "system"} {
+	for name, tier := range map[string]string{"TestTour": "quick", "TestEveryChecker": "planted", "TestBackupPage": "system", "TestHDFS": "system"} {
 		if found := planned(t, all, []string{tier}, "^"+name+"$/subtest", ""); len(found) != 1 {
 			t.Errorf("%s in tier %s: found %v", name, tier, found)
 		}

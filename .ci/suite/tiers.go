@@ -55,7 +55,8 @@ func (t test) isQuick() bool { return t.module == "." && !t.isSystem() }
 // isHeavy reports whether a system test loads servers fully or compiles programs. It does not run
 // beside the subjects with short leases.
 func (t test) isHeavy() bool {
-	return t.folder == "conf" || t.folder == "clientlib" || t.within(e2e+"/keymoves", e2e+"/files", "perf", "engine", "clientlib/tabular")
+	return t.folder == "conf" || t.folder == "clientlib" ||
+		t.within(e2e+"/keymoves", e2e+"/files", "perf", "engine", "clientlib/tabular", "shard/sim")
 }
 
 // checksStores reports whether a test checks RocksDB's behaviour or files in its own process.
@@ -125,7 +126,6 @@ func phasesOf(tier string, all tests, names string) ([]phase, error) {
 	cores := runtime.GOMAXPROCS(0)
 	planted, quick := all.where(test.isQuick).split(func(t test) bool { return t.tag == tagPlanted })
 	clusters, unit := quick.split(in(tour, released))
-	plantedJobs := job{quick: true, tag: tagPlanted, parallel: cores}.together(planted)
 	// The packages with manual tests need a list of the others.
 	listed, whole := unit.split(func(t test) bool { return manual[t.folder] != nil })
 	wholeJobs := job{quick: true, short: true, parallel: 2 * cores, names: names}.together(whole)
@@ -134,10 +134,10 @@ func phasesOf(tier string, all tests, names string) ([]phase, error) {
 	case "unit":
 		return []phase{{tier, 2, slices.Concat(wholeJobs, listedJobs)}}, nil
 	case "planted":
-		return []phase{{tier, 1, plantedJobs}}, nil
+		return []phase{{tier, 1, job{quick: true, tag: tagPlanted, parallel: cores}.together(planted)}}, nil
 	case "quick":
 		// Jobs that often wait go first, so that no processor is idle at the end.
-		return []phase{{tier, 3, slices.Concat(wholeJobs, job{quick: true, parallel: cores}.each(clusters), listedJobs, plantedJobs)}}, nil
+		return []phase{{tier, 3, slices.Concat(wholeJobs, job{quick: true, parallel: cores}.each(clusters), listedJobs)}}, nil
 	case "full": // all rounds of the tests that the quick tier shortens
 		return []phase{{tier, 2, job{quick: true, parallel: cores}.each(unit.where(func(t test) bool { return t.shortened }))}}, nil
 	case "system":

@@ -64,10 +64,13 @@ func TestNoCommandOvertakesAScriptAtALayoutChange(t *testing.T) {
 
 func TestFixedSeeds(t *testing.T) {
 	var c campaign
-	for seed := range uint64(30) {
+	for seed := range testenv.Rounds[uint64](30) {
 		c.run(t, 1+seed)
 	}
 	t.Log(c.counts)
+	if testing.Short() {
+		return // only all seeds together have every workload
+	}
 	for _, name := range []string{
 		"broken watches", "intact watches", "collections", "empty pops", "popped jobs", "executed writes without a reply", "flushes", "scans",
 		"half-closes", "timeouts", "vanished clients", "invalidations", "messages", "pmessages", "reads of ended leases", "transfers",
